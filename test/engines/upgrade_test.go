@@ -9,14 +9,28 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// latestRelease is the commit of 0.13.0.
-const latestRelease = "a304f41a"
+const (
+	// latestRelease is the commit of 0.13.0.
+	latestRelease = "a304f41a"
+	// release12 is that of 0.12.0, the last release whose swarms had no encryption.
+	release12 = "ee4afd1c"
+)
 
 // TestUpgrade runs the scripts that start with the programs of the latest release, which are in $RELEASE.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	release := releasedBinaries(t, latestRelease)
-	p := params(t, must(filepath.Glob("testdata/upgrade/*.txtar")))
+	runUpgrades(t, latestRelease, must(filepath.Glob("testdata/upgrade/*.txtar")))
+}
+
+// TestUpgradeFrom12 does the same for a single manager that skips a release.
+func TestUpgradeFrom12(t *testing.T) {
+	t.Parallel()
+	runUpgrades(t, release12, must(filepath.Glob("testdata/upgrade12/*.txtar")))
+}
+
+func runUpgrades(t *testing.T, commit string, scripts []string) {
+	release := releasedBinaries(t, commit)
+	p := params(t, scripts)
 	withEngines := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		env.Setenv("RELEASE", release)

@@ -194,8 +194,8 @@ func declared(o store.Object) proto.Message {
 	case *api.Volume:
 		return &api.Volume{Spec: o.Spec, VolumeInfo: o.VolumeInfo}
 	case *api.Resource:
-		// A restore suspends the backups, and a receiver's record has what it was told.
-		if o.Kind == state.BackupPlanKind || o.Kind == state.ReceiverKind {
+		// A restore suspends the backups, and a receiver's record has what it was told. The leader records its own release.
+		if o.Kind == state.BackupPlanKind || o.Kind == state.ReceiverKind || o.Kind == state.ReleaseKind {
 			return o.Annotations
 		}
 	}
