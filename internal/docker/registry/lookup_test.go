@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/distribution/reference"
@@ -77,6 +78,23 @@ func TestInsecureRegistries(t *testing.T) {
 	} {
 		if got := s.endpoint(t.Context(), host).insecure; got != want {
 			t.Errorf("%s is insecure: %t, want %t", host, got, want)
+		}
+	}
+}
+
+func TestRegistryIsInsecureOnlyIfAllItsAddressesAre(t *testing.T) {
+	t.Parallel()
+	s := Settings{InsecureRegistryCIDRs: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("192.0.2.0/24")}}
+	for list, want := range map[string]bool{
+		"127.0.0.1": true, "127.0.0.1 ::ffff:192.0.2.7": true,
+		"127.0.0.1 198.51.100.1": false, "2001:db8::1 192.0.2.7": false, "": false,
+	} {
+		var addresses []netip.Addr
+		for text := range strings.FieldsSeq(list) {
+			addresses = append(addresses, netip.MustParseAddr(text))
+		}
+		if got := s.areInsecure(addresses); got != want {
+			t.Errorf("a registry with the addresses %q is insecure: %t, want %t", list, got, want)
 		}
 	}
 }

@@ -54,12 +54,21 @@ func (s Settings) endpoint(ctx context.Context, host string) endpoint {
 	insecure := name == "localhost" || net.ParseIP(name).IsLoopback()
 	if !insecure && len(s.InsecureRegistryCIDRs) > 0 {
 		addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // the request reports the error
-		insecure = slices.ContainsFunc(addresses, func(a netip.Addr) bool {
-			covers := func(p netip.Prefix) bool { return p.Contains(a.Unmap()) }
-			return slices.ContainsFunc(s.InsecureRegistryCIDRs, covers)
-		})
+		insecure = s.areInsecure(addresses)
 	}
 	return endpoint{host: host, insecure: insecure}
+}
+
+// areInsecure reports whether the engine lists all addresses of a registry as insecure. One such address is not enough,
+// because the login could go to any of them.
+func (s Settings) areInsecure(addresses []netip.Addr) bool {
+	for _, address := range addresses {
+		covers := func(p netip.Prefix) bool { return p.Contains(address.Unmap()) }
+		if !slices.ContainsFunc(s.InsecureRegistryCIDRs, covers) {
+			return false
+		}
+	}
+	return len(addresses) > 0
 }
 
 // mirrors returns the mirrors of a registry. An engine has them only for Docker Hub.
