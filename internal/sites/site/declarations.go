@@ -15,7 +15,7 @@ var (
 	dynamicLabel = regexp.MustCompile(`(?i)^traefik\.(http|tcp|udp)\.`)
 	// knownLabel checks the first level of the options of routers and services, where most typing errors are.
 	knownLabel = regexp.MustCompile(`(?i)^traefik\.\w+\.(middlewares\.[^.]+\.\w+|services\.[^.]+\.(loadbalancer|middlewares)|` +
-		`routers\.[^.]+\.(rule|rulesyntax|entrypoints|middlewares|service|priority|tls|observability))(\.|$)`)
+		`routers\.[^.]+\.(rule|rulesyntax|entrypoints|middlewares|service|priority|tls|observability|respondingtimeouts))(\.|$)`)
 	// skippedLabel has options that Traefik knows, but does not take from labels.
 	skippedLabel = regexp.MustCompile(`(?i)^traefik\.\w+\.(serverstransports\.|routers\.[^.]+\.parentrefs)`)
 )

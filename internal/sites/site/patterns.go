@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +8,9 @@ import (
 
 	"skep/api/skep"
 )
+
+// anyDepthPrefix begins the wildcard for all subdomains, which Traefik has since 3.8.
+const anyDepthPrefix = "**."
 
 // pattern is a router that accepts hosts which it does not name, as one with HostRegexp does.
 type pattern struct {
@@ -39,15 +41,24 @@ func (p *provider) patternOf(router declaration) (pattern, bool) {
 
 func isWildcard(c call) bool { return c.name == "host" && strings.HasPrefix(c.args[0], "*") }
 
+// wildcardCovers reports whether a host matches "*", "*.example.com" for one more label, or "**.example.com" for any number.
+func wildcardCovers(wildcard, host string) bool {
+	wildcard, host = strings.ToLower(wildcard), strings.ToLower(host)
+	if domain, anyDepth := strings.CutPrefix(wildcard, anyDepthPrefix); anyDepth {
+		return strings.HasSuffix(host, "."+domain)
+	}
+	_, parent, _ := strings.Cut(host, ".")
+	return wildcard == "*" || wildcard == "*."+parent
+}
+
 // accepts reports whether the pattern is certain to match the request of a site without naming its host.
 func (r pattern) accepts(st Site) bool {
-	_, parent, _ := strings.Cut(st.Host, ".")
 	meets := func(c call) truth {
 		switch {
 		case c.name == "hostregexp":
 			return c.matches(st.Host)
 		case isWildcard(c):
-			return truthOf(c.args[0] == "*" || strings.EqualFold(c.args[0], "*."+parent))
+			return truthOf(wildcardCovers(c.args[0], st.Host))
 		}
 		return match{st.Host, st.Path}.meets(c)
 	}
@@ -76,8 +87,16 @@ func (p *provider) servesTenants(router declaration) bool {
 
 // rank returns the priority that Traefik gives a router. Of two equal ones, it may prefer either.
 func rank(router settings) int {
-	written, _ := strconv.Atoi(router["priority"])
-	return cmp.Or(written, len(router["rule"]))
+	if written, _ := strconv.Atoi(router["priority"]); written != 0 {
+		return written
+	}
+	length := len(router["rule"])
+	for _, c := range parseExpression(router["rule"]).calls {
+		if c.name == "host" && strings.HasPrefix(c.args[0], anyDepthPrefix) {
+			length -= len("**") // Traefik does not count these stars
+		}
+	}
+	return length
 }
 
 // outranks reports whether a pattern gets the requests of a site on the port where its visitors end up. A pattern on

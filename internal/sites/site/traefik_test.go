@@ -226,6 +226,14 @@ func TestTraefikRoutesEveryRequestOfTheCheck(t *testing.T) {
 	}
 }
 
+// traefikHasAnyDepth reports whether the installed Traefik knows Host(`**.example.com`).
+func traefikHasAnyDepth(t *testing.T) bool {
+	out, _ := exec.CommandContext(t.Context(), "traefik", "version").Output() // runTraefik reports a missing program
+	var major, minor int
+	_, err := fmt.Sscanf(string(out), "Version: %d.%d.", &major, &minor)
+	return err == nil && (major > 3 || minor >= 8)
+}
+
 func TestCapturedSitesAgreeWithTraefik(t *testing.T) {
 	t.Parallel()
 	const long = "HostRegexp(`^[a-z]+\\.DOMAIN\\.test$`)"
@@ -234,7 +242,14 @@ func TestCapturedSitesAgreeWithTraefik(t *testing.T) {
 		"Host(`*.DOMAIN.test`);1000", "Host(`DOMAIN.test`) || Host(`*.DOMAIN.test`)", long + " && !Host(`blog.DOMAIN.test`)",
 		long + " && PathPrefix(`/api`)", "HostRegexp(`^tenant-[a-z]+\\.DOMAIN\\.test$`)",
 	}
-	sites := []string{"Host(`blog.DOMAIN.test`)", "Host(`Blog.DOMAIN.test`);500", "Host(`blog.DOMAIN.test`) && PathPrefix(`/api`)"}
+	sites := []string{
+		"Host(`blog.DOMAIN.test`)", "Host(`Blog.DOMAIN.test`);500", "Host(`blog.DOMAIN.test`) && PathPrefix(`/api`)",
+	}
+	if traefikHasAnyDepth(t) {
+		const anyDepth = "Host(`**.DOMAIN.test`)"
+		rivals = append(rivals, anyDepth, anyDepth+";1000", anyDepth+" && PathPrefix(`/`)", "Host(`**.blog.DOMAIN.test`);1000")
+		sites = append(sites, "Host(`a.b.DOMAIN.test`)", "Host(`x.DOMAIN.test`)")
+	}
 	// Each router redirects to its own name.
 	routed := func(name, domain, ruleAndPriority string) *api.Service {
 		rule, priority, _ := strings.Cut(strings.ReplaceAll(ruleAndPriority, "DOMAIN", domain), ";")
