@@ -83,6 +83,15 @@ func CheckAddressPools(pools []string, size uint32) error {
 	return nil
 }
 
+// CheckNewNetworkName refuses the name that engines reject since Docker 29.8. [CheckNetwork] accepts it, because
+// such a network may exist already.
+func CheckNewNetworkName(name string) error {
+	if name == "container" {
+		return Errorf(Invalid, `Docker reserves the network name "container", so no task could join it; choose another name`)
+	}
+	return nil
+}
+
 // CheckNetwork validates the spec of a new network. Errors have kind Invalid, or Denied if it has
 // PredefinedLabel. The allocator validates the driver.
 func CheckNetwork(spec *api.NetworkSpec) error {

@@ -16,6 +16,9 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateNetworkRequest)
 	if err := model.CheckNetwork(r.GetSpec()); err != nil {
 		return nil, err
 	}
+	if err := model.CheckNewNetworkName(r.GetSpec().GetAnnotations().GetName()); err != nil {
+		return nil, err
+	}
 	if model.Encrypted(r.GetSpec()) {
 		if err := s.canEncrypt(); err != nil {
 			return nil, err

@@ -33,3 +33,14 @@ func TestEncryptedNetworkNeedsKernelSupport(t *testing.T) {
 		})
 	}
 }
+
+func TestNetworkCannotBeNamedContainer(t *testing.T) {
+	t.Parallel()
+	for name, refused := range map[string]bool{"container": true, "shop_container": false, "containers": false} {
+		s := controlapi.New(controlapi.Config{Store: newStore(t, cluster), NewID: func() string { return "new" }})
+		_, err := s.CreateNetwork(t.Context(), &api.CreateNetworkRequest{Spec: &api.NetworkSpec{Annotations: &api.Annotations{Name: name}}})
+		if (err != nil) != refused || err != nil && model.KindOf(err) != model.Invalid {
+			t.Errorf("%s: got %v, want a refusal: %t", name, err, refused)
+		}
+	}
+}

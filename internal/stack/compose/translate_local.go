@@ -27,6 +27,9 @@ func (t *translator) takeLocalNetworks(services map[string]serviceTranslator, en
 	localFacts := map[string]networkFacts{}
 	for _, key := range sortedKeys(t.project.WithoutUnnecessaryResources().Networks) {
 		n := t.project.Networks[key]
+		if err := model.CheckNewNetworkName(n.Name); err != nil && !bool(n.External) {
+			t.failf("networks."+key+".name", "%v", err)
+		}
 		isPredefined := n.Name == state.HostNetwork || n.Name == state.DefaultBridge
 		hasOtherDriver := !bool(n.External) && !state.IsLocalDriver(cmp.Or(n.Driver, "bridge"))
 		if isPredefined || hasOtherDriver {
