@@ -49,6 +49,8 @@ func (r Repository) Create(ctx context.Context) error {
 
 // Prune deletes the data that no snapshot needs. It rewrites files that are partly in use only if there is room for that.
 func (r Repository) Prune(ctx context.Context) error {
+	// This also removes the missing files from the index. restic 0.20.0 and earlier would count on those while they
+	// rewrite others, and delete the only copy of their data.
 	if err := r.deleteUnusedFiles(ctx); err != nil {
 		return err
 	}
