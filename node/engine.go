@@ -74,7 +74,7 @@ func (p *pairer) start(ctx context.Context) {
 	if p.engine != nil {
 		p.loopback = &loopback.Server{Tasks: p.parts.loopback.Tasks, Watch: p.parts.loopback.Watch, Notify: p.wake}
 		running.Go(func() { p.loopback.Run(ctx) })
-		p.overlays = overlays.NewKeeper(p.engine, p.engineID, p.cfg.Log)
+		p.overlays = overlays.NewKeeper(p.engine, p.engineID, p.cfg.AssumeIPVS, p.cfg.Log)
 		running.Go(func() { p.overlays.Run(ctx) })
 	}
 	running.Go(func() { p.maintain(ctx) })

@@ -132,8 +132,16 @@ test-engines-workers: build ## Engines that join as workers, without a swarmd.
 	$(ENGINE_TEST) -parallel=3 -run='^TestScripts' . $(TESTFLAGS)
 test-engines-paired: build ## Engines with a swarmd on their host.
 	$(ENGINE_TEST) -parallel=3 -run='^TestPaired' . $(TESTFLAGS)
-test-engines-other: build latest-release ## Comparisons with Docker and Compose, and upgrades with data.
+test-engines-other: build latest-release $(SKEP_CACHE)/release-ee4afd1c/swarmd ## Comparisons with Docker and Compose, and upgrades with data.
 	$(ENGINE_TEST) -parallel=2 -skip='$(OWN_TARGETS)' . $(TESTFLAGS)
+
+# The page names the tests, as in `TestPaired/health`.
+ASSUMPTIONS = $(shell grep -oE '`Test\w+(/[a-z_-]+)?`' docs/contributing/assumptions.md | tr -d '`' | sort -u | sed 's|/|$$/^|; s|.*|^&$$|' | paste -sd '|')
+
+.PHONY: test-assumptions
+test-assumptions: build ## What Skep assumes about Docker and Traefik, to judge a new release of either.
+	$(UNIT_TEST) -count=1 -run=Traefik ./internal/sites/site
+	$(ENGINE_TEST) -parallel=6 -run='$(ASSUMPTIONS)' . $(TESTFLAGS)
 
 .PHONY: test-engines-deploys test-engines-network test-engines-moves test-engines-backups test-engines-takeover
 test-engines-deploys: build ## Slow, broken and stalled deploys behind Traefik.

@@ -1197,9 +1197,12 @@ type VolumeReport struct {
 	// The MoveRecords of the node, as far as the report has room. Empty up to release 0.11.0.
 	MoveRecords []*ReportedVolume `protobuf:"bytes,150,rep,name=move_records,json=moveRecords,proto3" json:"move_records,omitempty"`
 	// Those of the sought folders that exist. Empty up to release 0.12.0.
-	FoundFolders  []string `protobuf:"bytes,97,rep,name=found_folders,json=foundFolders,proto3" json:"found_folders,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FoundFolders []string `protobuf:"bytes,97,rep,name=found_folders,json=foundFolders,proto3" json:"found_folders,omitempty"`
+	// What swarmd has expected of the engine and not found, each with what no longer works. Sorted.
+	// Empty up to release 0.13.0.
+	UnmetAssumptions []string `protobuf:"bytes,160,rep,name=unmet_assumptions,json=unmetAssumptions,proto3" json:"unmet_assumptions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -1382,6 +1385,13 @@ func (x *VolumeReport) GetMoveRecords() []*ReportedVolume {
 func (x *VolumeReport) GetFoundFolders() []string {
 	if x != nil {
 		return x.FoundFolders
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetUnmetAssumptions() []string {
+	if x != nil {
+		return x.UnmetAssumptions
 	}
 	return nil
 }
@@ -2673,7 +2683,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x04 \x01(\rR\x03gid\"\x8c\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xba\n" +
 	"\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
@@ -2704,7 +2714,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x16tasks_without_resolver\x18n \x03(\tR\x14tasksWithoutResolver\x12'\n" +
 	"\x0fruns_watchtower\x18o \x01(\bR\x0erunsWatchtower\x12;\n" +
 	"\fmove_records\x18\x96\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\vmoveRecords\x12#\n" +
-	"\rfound_folders\x18a \x03(\tR\ffoundFolders\"~\n" +
+	"\rfound_folders\x18a \x03(\tR\ffoundFolders\x12,\n" +
+	"\x11unmet_assumptions\x18\xa0\x01 \x03(\tR\x10unmetAssumptions\"~\n" +
 	"\x10NetworkNeighbour\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12\x18\n" +

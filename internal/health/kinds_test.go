@@ -330,6 +330,17 @@ var courses = map[problem.Kind]course{
 		}, "node a has no IPVS, so app.1 and db.1 cannot reach app and db there", "virtual IP", "{endpoint_mode: dnsrr} to app and db"},
 		end: script("service db endpoint=dnsrr; service app endpoint=dnsrr"),
 	},
+	problem.EngineUnfamiliar: {
+		start: step{func(w *world) {
+			w.editNode("a", func(n *api.Node) { n.Description.Engine.EngineVersion = "30.0.1" })
+			w.Do(w.t, func(tx *store.Tx) error {
+				return claims.Request{NodeID: "a"}.Record(tx, &skep.VolumeReport{UnmetAssumptions: []string{"no path, so no files"}})
+			})
+		}, "Docker 30.0.1 on node a does not work as Skep expects", "no path, so no files", "upgrade Skep"},
+		end: func(w *world) {
+			w.Do(w.t, func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, &skep.VolumeReport{}) })
+		},
+	},
 	problem.NoResolver: {
 		start: step{func(w *world) {
 			w.startWeb("replicas=1")

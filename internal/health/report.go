@@ -31,6 +31,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkKeptFiles()
 	h.checkNetwork()
 	h.checkResolvers()
+	h.checkAssumptions()
 	h.checkIPVS()
 	h.checkSites()
 	h.checkHosts()

@@ -7,6 +7,7 @@
 //   - localengine is the client for the engine.
 //   - enginelink keeps the engine joined and paired.
 //   - engineevents follows the engine's events.
+//   - enginecheck examines whether the engine still does what Docker does not document.
 //   - enginestop stops the containers of tasks before the engine stops.
 //   - responder answers the requests that managers send to the node.
 //

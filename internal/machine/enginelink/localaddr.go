@@ -5,11 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"time"
+
+	"github.com/moby/moby/api/types/system"
 
 	"skep/internal/machine/localengine"
 )
@@ -36,6 +39,24 @@ func readMembership(path string) storedMembership {
 	}
 	stored.writtenAt = writtenAt
 	return stored
+}
+
+// CheckMembershipFile returns an error if the file of an engine that is in a swarm is not as swarmd expects.
+func CheckMembershipFile(info system.Info) error {
+	data, _, err := readWithTime(membershipFile(info))
+	if err != nil {
+		return err
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(data, &fields); err != nil {
+		return err
+	}
+	for _, name := range []string{"LocalAddr", "RemoteAddr", "AdvertiseAddr", "DataPathAddr", "JoinInProgress"} {
+		if fields[name] == nil {
+			return fmt.Errorf("%s has no field %s", membershipFile(info), name)
+		}
+	}
+	return nil
 }
 
 func readWithTime(path string) ([]byte, time.Time, error) {

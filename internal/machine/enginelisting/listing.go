@@ -29,8 +29,14 @@ type Listing struct {
 	HostNames map[string]string
 	// PausedByBackup has the IDs of the containers that a backup may have paused.
 	PausedByBackup []string
-	// WithoutNameServer has the IDs of the tasks that started without one.
-	WithoutNameServer []string
+	Early          EarlyTasks
+}
+
+// EarlyTasks has the IDs of the tasks that started while the machine had no name server.
+type EarlyTasks struct {
+	WithoutServer []string
+	// AskingMachine has those that ask the machine's own loopback address instead.
+	AskingMachine []string
 }
 
 // Cache keeps the latest listing while the engine's events show no change, so that an idle engine is asked little.

@@ -17,6 +17,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/volumes"
 	"skep/internal/machine/composehistory"
+	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/imagehistory"
@@ -43,6 +44,7 @@ type Reporter struct {
 	Log            *slog.Logger
 
 	copies    copies.Checker
+	checker   enginecheck.Checker
 	anonymous volumesearch.Searcher // of tasks
 	// aliases holds what describeNeighbours has read.
 	aliases atomic.Pointer[endpointAliases]
@@ -103,9 +105,9 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	found.ComposeDuplicates = composeDuplicates(l)
 	found.ComposeFolders, found.SmallComposeVolumes = r.Compose.Folders(ctx, l.OfCompose, mountpoints)
 	found.ComposeHostNames = r.Compose.Names(ctx, l)
-	if len(l.WithoutNameServer) > 0 && machineHasNameServer(readMachineFile) {
-		found.TasksWithoutResolver = l.WithoutNameServer
-	}
+	found.TasksWithoutResolver = tasksWithoutResolver(l.Early, readMachineFile)
+	r.checker.Examine(ctx, r.Engine, l)
+	found.UnmetAssumptions = r.Engine.Assumptions.Unmet()
 	inventory.Fill(report, found)
 	return report, nil
 }

@@ -54,7 +54,7 @@ func (r *Reporter) listFor(ctx context.Context, request *skep.NodeTakeInventory)
 	l.Bridges = bridgeNetworks(ctx, engine)
 	l.Neighbours = r.describeNeighbours(ctx, l.Running, l.Bridges)
 	l.HostNames = r.Compose.ReadHostNames(ctx, l.OfCompose)
-	l.WithoutNameServer = tasksWithoutNameServer(ctx, r.Engine, l.Info.DockerRootDir, running)
+	l.Early = findEarlyTasks(ctx, r.Engine, l.Info.DockerRootDir, running)
 	r.Listings.Keep(l, changes)
 	return l, nil
 }

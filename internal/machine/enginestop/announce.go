@@ -74,3 +74,9 @@ func credentialsOf(dataDir string) (credentials.TransportCredentials, error) {
 	}
 	return ca.NewIdentity(root, cert, time.Now).ClientCredentials(ca.ManagerOU), nil
 }
+
+// CheckCertificates returns an error if the key and the certificates of the engine's node cannot be read.
+func CheckCertificates(dataDir string) error {
+	_, err := credentialsOf(dataDir)
+	return err
+}

@@ -127,7 +127,7 @@ func (s *stopper) runningTasks(ctx context.Context) ([]runningTask, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the containers: %w", err)
 	}
-	records, err := readTasks(s.dataDir)
+	records, err := ReadTasks(s.dataDir)
 	if err != nil {
 		return nil, fmt.Errorf("read the grace periods: %w", err)
 	}

@@ -11,9 +11,9 @@ import (
 	"skep/agent"
 )
 
-// readTasks returns the tasks of the engine with the given data directory, by ID. The engine has locked its database,
+// ReadTasks returns the tasks of the engine with the given data directory, by ID. The engine has locked its database,
 // so this opens a copy. That is kept in memory, because the disk may be full.
-func readTasks(dataDir string) (map[string]agent.Record, error) {
+func ReadTasks(dataDir string) (map[string]agent.Record, error) {
 	data, err := readAtRest(filepath.Join(dataDir, "swarm", "worker", "tasks.db"))
 	if err != nil {
 		return nil, err

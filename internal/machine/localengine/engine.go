@@ -38,6 +38,8 @@ type Engine struct {
 	backend atomic.Int32
 	// Stamping guards the records of the volumes. A move, a restore and an earlier leader's request may write them at once.
 	Stamping sync.Mutex
+	// Assumptions reaches the health report with the next inventory.
+	Assumptions Assumptions
 }
 
 // New returns a client for the engine at socket. It does not connect yet.

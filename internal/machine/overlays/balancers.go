@@ -6,18 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"skep/internal/machine/localengine"
 	"skep/internal/machine/taskcontainer"
-	"skep/internal/sys/mounttable"
 )
 
 const (
@@ -28,22 +29,69 @@ const (
 	ipvsSetTimeout = 1162
 	// startingInterval is less than an engine takes to start a task on a new network.
 	startingInterval = 200 * time.Millisecond
+	// retryInterval is the pause after an attempt that has left a load balancer unconfigured.
+	retryInterval = 10 * time.Second
 )
 
+const (
+	balancersAreFound localengine.Assumption = "swarmd finds no load balancer for an overlay network, " +
+		"so connections through virtual IPs and ingress ports end after 15 idle minutes"
+	balancersTakeTimeouts localengine.Assumption = "swarmd cannot set the timeout of a load balancer, as its log explains, " +
+		"so connections through virtual IPs and ingress ports end after 15 idle minutes"
+)
+
+// balancerTrouble is what one attempt to configure the load balancers has left undone.
+type balancerTrouble struct {
+	// missing has the networks for which no load balancer was found.
+	missing []network.Summary
+	err     error
+}
+
+func (t balancerTrouble) exists() bool { return len(t.missing) > 0 || t.err != nil }
+
 // keepIdleConnections configures the load balancers of an engine's overlay networks.
-func (o *Keeper) keepIdleConnections(overlays []network.Summary) error {
-	mounts, err := mounttable.Read()
+func (o *Keeper) keepIdleConnections(ctx context.Context, overlays []network.Summary) (trouble balancerTrouble) {
+	namespaces, err := mountedNamespaces(ctx, o.engine.Socket())
 	if err != nil {
-		return err
+		return balancerTrouble{err: err}
 	}
-	var errs []error
-	for _, path := range balancerNamespaces(mounts, overlays) {
-		// A file is missing if the network is gone, or if the kernel has no IPVS.
-		if err := o.configureBalancer(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, fmt.Errorf("configure IPVS in %s: %w", path, err))
+	for _, n := range overlays {
+		paths := balancersOf(n, namespaces)
+		if len(paths) == 0 {
+			trouble.missing = append(trouble.missing, n)
+		}
+		for _, path := range paths {
+			// A file is missing if the network is gone, or if the kernel has no IPVS.
+			if err := o.configureBalancer(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				trouble.err = errors.Join(trouble.err, fmt.Errorf("configure IPVS in %s: %w", path, err))
+			}
 		}
 	}
-	return errors.Join(errs...)
+	return trouble
+}
+
+// recordTrouble reports what two attempts in a row have left undone. One attempt can meet a network that is coming or going.
+func (o *Keeper) recordTrouble(ctx context.Context, previous, latest balancerTrouble) {
+	if latest.err != nil && previous.err == nil {
+		o.log.WarnContext(ctx, "failed to raise the idle timeout of a load balancer; retrying", slog.Any("error", latest.err))
+	}
+	o.engine.Assumptions.Record(balancersTakeTimeouts, latest.err == nil || previous.err == nil)
+
+	var stillMissing []network.Summary
+	for _, n := range latest.missing {
+		if slices.ContainsFunc(previous.missing, func(earlier network.Summary) bool { return earlier.ID == n.ID }) {
+			stillMissing = append(stillMissing, n)
+		}
+	}
+	if len(stillMissing) == 0 {
+		o.engine.Assumptions.Record(balancersAreFound, true)
+		return
+	}
+	// An engine can list a network that it has not set up, as Docker's managers do during a takeover.
+	if running, err := o.engine.Containers(ctx); err == nil {
+		isAffected := func(c container.Summary) bool { return localengine.IsOnAny(c, stillMissing) }
+		o.engine.Assumptions.Record(balancersAreFound, !slices.ContainsFunc(running, isAffected))
+	}
 }
 
 // configureWhileStarting configures the load balancers in the engine's default directory until ctx is done. An engine
@@ -63,31 +111,6 @@ func (o *Keeper) configureWhileStarting(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// balancerNamespaces returns the paths of an engine's load balancers. Its API does not name their directory, which is
-// recognized by the namespaces that are named after its networks. Another engine on the machine has another directory.
-func balancerNamespaces(mounts mounttable.Table, overlays []network.Summary) []string {
-	var engineDir string
-	balancers := map[string][]string{}
-	for _, mount := range mounts {
-		if mount.Kind != "nsfs" {
-			continue
-		}
-		dir, name := filepath.Split(mount.Point)
-		if isBalancer(name) {
-			balancers[dir] = append(balancers[dir], mount.Point)
-		}
-		namedAfter := func(n network.Summary) bool { return strings.Contains(name, fmt.Sprintf("%.9s", n.ID)) }
-		if slices.ContainsFunc(overlays, namedAfter) {
-			engineDir = dir
-		}
-	}
-	return balancers[engineDir]
-}
-
-func isBalancer(namespace string) bool {
-	return namespace == "ingress_sbox" || strings.HasPrefix(namespace, "lb_")
 }
 
 func (o *Keeper) configureBalancer(path string) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
 	"skep/internal/machine/localengine"
@@ -26,6 +28,8 @@ type Keeper struct {
 	engine   *localengine.Engine
 	pairedID func() string
 	log      *slog.Logger
+	// assumeIPVS skips the check for IPVS.
+	assumeIPVS bool
 
 	loadIPVS sync.Once
 	// healthy signals that the engine is paired and the swarm has a leader.
@@ -35,8 +39,8 @@ type Keeper struct {
 }
 
 // NewKeeper returns the Keeper of an engine. pairedID returns the node ID of the paired engine, or "".
-func NewKeeper(engine *localengine.Engine, pairedID func() string, log *slog.Logger) *Keeper {
-	return &Keeper{engine: engine, pairedID: pairedID, log: log, healthy: make(chan struct{}, 1)}
+func NewKeeper(engine *localengine.Engine, pairedID func() string, assumeIPVS bool, log *slog.Logger) *Keeper {
+	return &Keeper{engine: engine, pairedID: pairedID, assumeIPVS: assumeIPVS, log: log, healthy: make(chan struct{}, 1)}
 }
 
 // Run follows the engine until ctx is done.
@@ -44,9 +48,10 @@ func (o *Keeper) Run(ctx context.Context) {
 	var starting sync.WaitGroup
 	defer starting.Wait()
 	starting.Go(func() { o.startStrandedWhenHealthy(ctx) })
+	canConfigureIPVS := os.Geteuid() == 0 && (o.assumeIPVS || !LacksIPVS(ctx))
 	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: time.Second}
 	for {
-		err := o.follow(ctx)
+		err := o.follow(ctx, canConfigureIPVS)
 		o.log.DebugContext(ctx, "stopped following the engine's networks", slog.Any("error", err))
 		if errors.Is(err, localengine.ErrHangs) { // it may be starting
 			retry.Reset()
@@ -59,8 +64,9 @@ func (o *Keeper) Run(ctx context.Context) {
 
 // follow configures the existing load balancers and each new one, until the engine stops. That is urgent, because
 // a connection keeps the timeout that held at its last packet, and a pool opens its connections as its task starts.
-func (o *Keeper) follow(ctx context.Context) error {
-	if err := o.awaitPaired(ctx); err != nil {
+func (o *Keeper) follow(ctx context.Context, canConfigureIPVS bool) error {
+	info, err := o.awaitPaired(ctx)
+	if err != nil {
 		return err
 	}
 	o.startsLeft.Store(startAttempts) // the engine may have restarted
@@ -71,27 +77,38 @@ func (o *Keeper) follow(ctx context.Context) error {
 		Since:   strconv.FormatInt(time.Now().Unix(), 10),
 		Filters: client.Filters{}.Add("type", "network").Add("event", "create"),
 	})
+	// The balancers of the nftables backend rely on the kernel's connection tracking, which has the long timeout.
+	needsTimeouts := canConfigureIPVS && !localengine.UsesNftables(info)
+	var previous balancerTrouble
 	for {
-		overlays, err := overlayNetworks(ctx, o.engine)
-		if err != nil {
-			return err
+		var latest balancerTrouble
+		if needsTimeouts {
+			overlays, err := overlayNetworks(ctx, o.engine)
+			if err != nil {
+				return err
+			}
+			latest = o.keepIdleConnections(ctx, overlays)
 		}
-		if err := o.keepIdleConnections(overlays); err != nil {
-			o.log.WarnContext(ctx, "connections through virtual IPs and ingress ports may end after 15 idle minutes", slog.Any("error", err))
+		o.recordTrouble(ctx, previous, latest)
+		previous = latest
+		var retry <-chan time.Time
+		if latest.exists() {
+			retry = time.After(retryInterval)
 		}
 		select {
 		case err := <-stream.Err:
 			return err
 		case <-stream.Messages:
+		case <-retry:
 		}
 	}
 }
 
 // awaitPaired waits for the engine to answer, and fails unless it is the paired one.
-func (o *Keeper) awaitPaired(ctx context.Context) error {
+func (o *Keeper) awaitPaired(ctx context.Context) (system.Info, error) {
 	id := o.pairedID()
 	if id == "" {
-		return errNotPaired
+		return system.Info{}, errNotPaired
 	}
 	var early sync.WaitGroup
 	defer early.Wait()
@@ -100,9 +117,9 @@ func (o *Keeper) awaitPaired(ctx context.Context) error {
 	early.Go(func() { o.configureWhileStarting(ctx) })
 	info, err := o.engine.Info(ctx)
 	if err == nil && info.Swarm.NodeID != id {
-		return errNotPaired
+		return system.Info{}, errNotPaired
 	}
-	return err
+	return info, err
 }
 
 func overlayNetworks(ctx context.Context, e *localengine.Engine) ([]network.Summary, error) {

@@ -199,8 +199,16 @@ func isLocked(c *container.InspectResponse) bool {
 // killed if it starts beside its replacement.
 func (g *Guard) lock(ctx context.Context, c *container.InspectResponse) {
 	err := Lock(ctx, g.engine.Docker(ctx), c)
-	if err != nil && ctx.Err() == nil {
-		g.log.WarnContext(ctx, "failed to keep the container of a replaced task from starting",
-			slog.String("container", c.Name), slog.Any("error", err))
+	if err == nil {
+		g.engine.Assumptions.Record(containersCanBeLocked, true)
+		return
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	g.log.WarnContext(ctx, "failed to keep the container of a replaced task from starting",
+		slog.String("container", c.Name), slog.Any("error", err))
+	if refusesLock(ctx, g.engine.Docker(ctx), c.ID, err) {
+		g.engine.Assumptions.Record(containersCanBeLocked, false)
 	}
 }

@@ -35,6 +35,7 @@ const (
 	AddressMismatch
 	EngineProblem
 	EngineHangs
+	EngineUnfamiliar
 	UnpairedEngine
 	AuthorizationBypassed
 	DiskLow
@@ -243,6 +244,10 @@ var declarations = [kindCount]declaration{
 	EngineProblem: {
 		name: "engine-problem", severity: warning,
 		remedy: "fix that on {name}; swarmd keeps checking the engine",
+	},
+	EngineUnfamiliar: {
+		name: "engine-unfamiliar", severity: warning,
+		remedy: "upgrade Skep, or install the previous version of Docker on {name}; if Skep is current, report this as a bug",
 	},
 	EngineHangs: {
 		name: "engine-hangs", severity: warning, hides: []Kind{EngineProblem},

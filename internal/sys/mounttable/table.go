@@ -22,8 +22,11 @@ type Entry struct {
 type Table []Entry
 
 // Read returns the table of this process.
-func Read() (Table, error) {
-	text, err := os.ReadFile("/proc/self/mountinfo")
+func Read() (Table, error) { return ReadOf("/proc/self") }
+
+// ReadOf returns the table of the process with a directory in /proc.
+func ReadOf(process string) (Table, error) {
+	text, err := os.ReadFile(process + "/mountinfo")
 	return Parse(string(text)), err
 }
 

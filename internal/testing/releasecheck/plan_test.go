@@ -77,6 +77,7 @@ func TestPlansHaveEverySuite(t *testing.T) {
 		"latest-release":    "it is no test",
 		"test-engines":      "its parts are planned",
 		"test-engines-main": "it is a selection from planned targets",
+		"test-assumptions":  "it is a selection from planned targets",
 		"sim":               "sim-fixed and sim-new choose its seeds",
 	}
 	release, all := planned(t, "release"), planned(t, "release", "soak")

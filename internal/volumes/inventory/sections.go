@@ -44,6 +44,7 @@ var sections = []section{
 	{field: "stopped_compose_containers"},
 
 	// These lead to advice.
+	{field: "unmet_assumptions"},
 	{field: "failing_compose_checks"},
 	{field: "stale_copies"},
 	{field: "compose_duplicates"},
