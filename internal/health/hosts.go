@@ -57,7 +57,7 @@ func (h *check) checkHost(host firewall.Host) {
 	if host.Report.GetForwardDropped() && host.Paired() {
 		h.report(finding{
 			kind: problem.ForwardDropped, about: h.ofNode(id),
-			what: fmt.Sprintf("iptables blocks the published ports of node %s", name),
+			what: fmt.Sprintf("the published ports of node %s are blocked by iptables", name),
 			why: "its chain FORWARD has the policy DROP, which Docker's iptables backend or ufw has set, " +
 				"and Docker's nftables backend adds no exception to it",
 		})

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"skep/api/skep"
 	"skep/internal/docker/ipvs"
 	"skep/internal/sites/site"
 	"skep/store"
@@ -41,5 +42,9 @@ func TestAnotherProxyWithoutIPVSIsCutOffFromItsSites(t *testing.T) {
 	want := []string{"node a has no IPVS, so caddy.1 cannot reach blog and shop there"}
 	if got := cutoffs(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	reported(&skep.HostNetwork{FirewallBackend: skep.HostNetwork_NFTABLES})(w)
+	if got := cutoffs(); len(got) > 0 {
+		t.Errorf("with the nftables backend, got %q", got)
 	}
 }

@@ -443,7 +443,7 @@ var courses = map[problem.Kind]course{
 	},
 	problem.ForwardDropped: {
 		start: step{reported(&skep.HostNetwork{ForwardDropped: true}),
-			"iptables blocks the published ports of node a", "the policy DROP", "'iptables -P FORWARD ACCEPT' on a"},
+			"the published ports of node a are blocked by iptables", "the policy DROP", "'iptables -P FORWARD ACCEPT' on a"},
 		end: reported(&skep.HostNetwork{}),
 	},
 	problem.ReplicasTogether: {
@@ -690,6 +690,13 @@ var courses = map[problem.Kind]course{
 		start: step{script("service shop_web compose=true stack=shop port=ingress:8080"),
 			"service shop_web publishes 8080 through the routing mesh", "private address", "mode: host"},
 		end: script("service shop_web replicas=0"),
+	},
+	problem.PortRefused: {
+		start: step{func(w *world) {
+			reported(&skep.HostNetwork{FirewallBackend: skep.HostNetwork_NFTABLES})(w)
+			w.run("node b availability=pause; network in subnet=10.0.7.0/24 ingress; service web port=ingress:8080:8080; task t1 RUNNING")
+		}, "service web refuses visitors of the routing mesh", "tasks on a refuse connections to 8080:8080", "mode: host"},
+		end: reported(&skep.HostNetwork{FirewallBackend: skep.HostNetwork_IPTABLES}),
 	},
 	problem.HostPortMoved: {
 		start: step{(*world).moveHostPort, "service edge has taken host port 80 from a (10.0.1.1) to b (10.0.1.2)", "old address", "DNS"},

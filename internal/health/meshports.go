@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/docker/ingress"
 	"skep/internal/observe/problem"
 	"skep/internal/placement"
 	"skep/internal/state"
@@ -36,5 +37,26 @@ func (h *check) checkMeshPorts() {
 			what: fmt.Sprintf("service %s publishes %s through the routing mesh", store.NameOf(svc), someNames(slices.Compact(numbers))),
 			why:  "every visitor gets a private address, which an allow list of private ranges admits",
 		})
+	}
+}
+
+// checkRefusedPorts reports the running tasks that a fault of Docker's nftables backend cuts off from the routing mesh.
+func (h *check) checkRefusedPorts() {
+	if h.Snapshot == nil {
+		return
+	}
+	engines := ingress.EnginesOf(h.Snapshot)
+	for svc := range h.Snapshot.Services.All() {
+		runsOn := func(n *api.Node) bool {
+			return slices.ContainsFunc(slices.Collect(h.Snapshot.TasksOn(n.GetId())), func(t *api.Task) bool {
+				return t.GetServiceId() == svc.GetId() && t.GetStatus().GetState() == api.TaskState_RUNNING
+			})
+		}
+		if refusal, found := engines.Refusal(svc, runsOn); found {
+			h.report(finding{
+				kind: problem.PortRefused, about: ofService(svc), why: "its " + refusal.What, next: refusal.Remedy,
+				what: fmt.Sprintf("service %s refuses visitors of the routing mesh", store.NameOf(svc)),
+			})
+		}
 	}
 }

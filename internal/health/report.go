@@ -33,6 +33,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkResolvers()
 	h.checkAssumptions()
 	h.checkIPVS()
+	h.checkRefusedPorts()
 	h.checkSites()
 	h.checkHosts()
 	h.checkAuthorizationPlugins()

@@ -15,7 +15,7 @@ type PortEntry struct {
 }
 
 // MissesPorts reports whether t has to be replaced because it lacks entries that the engines have counted
-// for its ingress ports.
+// for its ingress ports, or lists earlier ones that the other tasks of its service do not.
 func MissesPorts(t *api.Task) bool { return label(t, MissedPortsLabel) != "" }
 
 // MissedPorts returns the entries that t lacks, or nil if it has no valid record of them.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/docker/ingress"
 	"skep/model"
 )
 
@@ -37,20 +38,20 @@ func virtualIP(e *api.Endpoint, network string) string {
 }
 
 // changeIngressIP returns the ingress address for svc when its list of ports changes to the given one.
-func (p *planner) changeIngressIP(svc *api.Service, ingress *api.Network, list string) (string, *blocker) {
+func (p *planner) changeIngressIP(svc *api.Service, network *api.Network, list string) (string, *blocker) {
 	// After a rollback, new tasks join the load balancer of those that were never replaced.
 	for t := range p.s.TasksOf(svc.GetId()) {
 		if model.Terminal(t.GetStatus().GetState()) || ingressPorts(t.GetEndpoint().GetPorts()) != list {
 			continue
 		}
 		// An older manager may have left the address to the current list, or given it away.
-		ip := virtualIP(t.GetEndpoint(), ingress.GetId())
-		if addr, ok := addrOf(ip); ok && !p.held.has(allocationKey{network: ingress.GetId(), addr: addr}) {
+		ip := virtualIP(t.GetEndpoint(), network.GetId())
+		if addr, ok := addrOf(ip); ok && !p.held.has(allocationKey{network: network.GetId(), addr: addr}) {
 			return ip, nil
 		}
 	}
 	// Searching by list avoids the address of the one before last, which engines may not have dropped yet.
-	addresses, blocked := p.addresses(ingress, &api.Service{Id: svc.GetId() + list}, nil)
+	addresses, blocked := p.addresses(network, &api.Service{Id: svc.GetId() + list}, nil)
 	if blocked != nil {
 		return "", blocked
 	}
@@ -66,7 +67,7 @@ func (p *planner) taskEndpoint(svc *api.Service) (*api.Endpoint, *blocker) {
 		return p.given, nil
 	}
 	ports, extended := p.entries.Extend(plain.GetPorts())
-	if !extended {
+	if !extended || !ingress.EnginesOf(p.s).ListEarlierTargets() {
 		return plain, nil
 	}
 	e, network := model.Shallow(plain), ingressOf(p.s)

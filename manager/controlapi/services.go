@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/docker/ingress"
 	"skep/internal/docker/logins"
 	"skep/internal/state"
 	"skep/internal/volumes/mounts"
@@ -112,6 +113,10 @@ func checkAgainstCluster(s *store.Snapshot, id string, spec *api.ServiceSpec, po
 	}
 	if portsChanged {
 		if err := checkPorts(s, id, spec); err != nil {
+			return err
+		}
+		old, _ := s.Services.Get(id)
+		if err := ingress.CheckChange(s, old, spec); err != nil {
 			return err
 		}
 	}

@@ -77,6 +77,9 @@ const (
 )
 
 type orchestrator struct {
+	// sawExtended means that a task has listed earlier targets of a port. Only then can a plain one make others outdated.
+	sawExtended bool
+
 	view   *view
 	claims claims.Index
 	// Cached progress of updates and jobs, by service ID.
@@ -176,7 +179,8 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	if service == "" {
 		return
 	}
-	if announcesPorts(cur) && !announcesPorts(prev) {
+	o.sawExtended = o.sawExtended || announcesPorts(cur)
+	if announcesPorts(cur) && !announcesPorts(prev) || o.sawExtended && servesPorts(cur) && !servesPorts(prev) {
 		dirty(key{aspect: aspectPorts}) // before the update, which must not complete without those tasks
 	}
 	o.moveKeys(service, prev, cur, dirty) // early, so that moves precede the next step of an update
@@ -229,8 +233,10 @@ func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 	clear(o.rollouts)
 	clear(o.runs)
 	clear(o.noticed)
+	o.sawExtended = false
 	for t := range s.Tasks.All() {
 		if announcesPorts(t) {
+			o.sawExtended = true
 			dirty(key{aspect: aspectPorts})
 			break
 		}

@@ -1,8 +1,10 @@
 package ingress
 
 import (
+	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/internal/state"
@@ -14,6 +16,11 @@ import (
 type Port struct {
 	Number   uint32
 	Protocol api.PortConfig_Protocol
+}
+
+// String returns a text such as "8080/tcp".
+func (p Port) String() string {
+	return fmt.Sprintf("%d/%s", p.Number, strings.ToLower(p.Protocol.String()))
 }
 
 // PortOf returns the port that an entry publishes.
@@ -67,9 +74,46 @@ func known(t *api.Task) []state.PortEntry {
 	return append(Entries(t.GetEndpoint().GetPorts()), state.MissedPorts(t)...)
 }
 
-// Missed yields the live tasks that lack an entry which a started task has for one of their ports, unless
-// they are marked accordingly. It gives the new value for [state.SetMissedPorts].
+// Missed yields the live tasks that have to be replaced because of their entries, unless they are marked accordingly.
+// It gives the new value for [state.SetMissedPorts].
 func Missed(s *store.Snapshot) iter.Seq2[*api.Task, []state.PortEntry] {
+	engines := EnginesOf(s)
+	if engines.ListEarlierTargets() {
+		return lacking(s)
+	}
+	if len(engines.closing) > 0 { // replacing the last extended task would close the port there
+		return func(func(*api.Task, []state.PortEntry) bool) {}
+	}
+	return superseded(s)
+}
+
+// superseded yields the extended tasks of the services that also run a plain one, with their own entries. An engine with
+// the iptables backend sends all traffic of a port to the tasks with the latest list.
+func superseded(s *store.Snapshot) iter.Seq2[*api.Task, []state.PortEntry] {
+	return func(yield func(*api.Task, []state.PortEntry) bool) {
+		var extended []*api.Task
+		runsPlain := map[string]bool{}
+		for t := range s.Tasks.All() {
+			if !live(t) || t.GetJobIteration() != nil || state.MissesPorts(t) {
+				continue
+			}
+			if Extended(t) {
+				extended = append(extended, t)
+			} else if t.GetStatus().GetState() == api.TaskState_RUNNING {
+				runsPlain[t.GetServiceId()] = true
+			}
+		}
+		slices.SortFunc(extended, model.ByCreation)
+		for _, t := range extended {
+			if runsPlain[t.GetServiceId()] && !yield(t, Entries(t.GetEndpoint().GetPorts())) {
+				return
+			}
+		}
+	}
+}
+
+// lacking yields the tasks that lack an entry which a started task has for one of their ports.
+func lacking(s *store.Snapshot) iter.Seq2[*api.Task, []state.PortEntry] {
 	return func(yield func(*api.Task, []state.PortEntry) bool) {
 		var counted Held
 		for t := range s.Tasks.All() {

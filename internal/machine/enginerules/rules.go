@@ -19,7 +19,6 @@ import (
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/localengine"
 	"skep/internal/machine/nftables"
-	"skep/internal/sys/dockerversion"
 )
 
 // meshRule matches the rule with which an engine before 29.8 passes a TCP port to the routing mesh. It has none
@@ -80,11 +79,7 @@ func (r *Reader) InspectRules(ctx context.Context) (hostnet.RuleFaults, error) {
 	}
 	rules := string(out)
 	flushed := !hasSourceNAT(rules, name) || dropsForwarded(rules)
-	faults := hostnet.RuleFaults{Missing: masquerades && flushed}
-	if !dockerversion.MapsMeshPorts(info.ServerVersion) {
-		faults.Hanging = r.hangingPorts(meshPorts(rules))
-	}
-	return faults, nil
+	return hostnet.RuleFaults{Missing: masquerades && flushed, Hanging: r.hangingPorts(meshPorts(rules))}, nil
 }
 
 // inspectNftables need not look for a particular rule, because such an engine writes its whole table again when a change fails.

@@ -52,6 +52,7 @@ const (
 	TunnelsFailing
 	IPsecVersions
 	PortNotListening
+	PortRefused
 	FirewallOff
 	FirewallOpen
 	FirewallUnreported
@@ -318,6 +319,10 @@ var declarations = [kindCount]declaration{
 		name: "port-not-listening", severity: warning,
 		remedy: "repair any broken link that 'swarmctl network check' shows, and run 'modprobe ip_vs' on {name}; " +
 			"if the port stays closed, restart dockerd there, which restarts its tasks",
+	},
+	PortRefused: {
+		name: "port-refused", severity: warning,
+		remedy: "let the program listen on another port than the published one, or give the port mode: host",
 	},
 	FirewallOff: {
 		name: "firewall-off", severity: note,

@@ -60,6 +60,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	noteSuppliedDNSRR(r, p)
 	warnOfMissingIPVS(access.From(ctx), r, p)
 	warnOfImageFaults(r, p)
+	warnOfRefusedPorts(p)
 	warnOfUnapplied(r, p)
 	s.warnOfFailingChecks(ctx, r, p)
 	warnOfRouting(ctx, r, p)
@@ -123,6 +124,7 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 	}
 	explainJobs(p.Plan, due)
 	explainRestarts(p.Plan, restarts)
+	checkTargets(p)
 	s.checkTakenPorts(ctx, r, p)
 	return p, nil
 }

@@ -2,16 +2,18 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/ingress"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
+	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
+	"skep/store"
 )
 
 // portWarnings says which ingress ports are closed for a time because they get a new target, in the same
@@ -21,7 +23,7 @@ func (s *simulation) portWarnings(old, svc *api.Service, replaced []*api.Task) [
 	had := ingress.Entries(old.GetEndpoint().GetPorts())
 	for _, e := range ingress.Entries(svc.GetSpec().GetEndpoint().GetPorts()) {
 		samePort := func(o state.PortEntry) bool { return ingress.PortOf(o) == ingress.PortOf(e) }
-		port := fmt.Sprintf("port %d/%s", e.Published, strings.ToLower(e.Protocol.String()))
+		port := "port " + ingress.PortOf(e).String()
 		switch i := slices.IndexFunc(had, samePort); {
 		case e.Published == 0:
 		case i < 0:
@@ -34,7 +36,50 @@ func (s *simulation) portWarnings(old, svc *api.Service, replaced []*api.Task) [
 				"because the update stops every old task first")
 		}
 	}
-	return warnings
+	return append(warnings, s.earlierTargetWarnings(svc, replaced)...)
+}
+
+// earlierTargetWarnings covers a port whose target was changed before a node with the nftables backend appeared.
+func (s *simulation) earlierTargetWarnings(svc *api.Service, replaced []*api.Task) []string {
+	if !slices.ContainsFunc(replaced, ingress.Extended) || len(ingress.Entries(svc.GetSpec().GetEndpoint().GetPorts())) == 0 {
+		return nil
+	}
+	engines := ingress.EnginesOf(s.Before)
+	if engines.Exposed() == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("the target of one of its ports was changed earlier, so %s will close that port when the old tasks stop, and %s; "+
+		"afterwards restart Docker there, or first upgrade it to 29.8 or later", engines.Exposed(), engines.Obstacle())}
+}
+
+// checkTargets refuses a port that moves between services with another target. The simulation waits for the tasks of
+// the one service to stop before it deploys the other, which a deploy need not.
+func checkTargets(p *Prediction) {
+	if p.After == nil || len(p.Plan.Problems) > 0 {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.services)) {
+		old, _ := p.Before.Services.Named(name)
+		svc, _ := p.After.Services.Named(name)
+		if err := ingress.CheckChange(p.Before, old, svc.GetSpec()); err != nil {
+			p.Plan.Problems = append(p.Plan.Problems, &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: err.Error()})
+		}
+	}
+}
+
+// warnOfRefusedPorts names a fault of Docker's nftables backend. Every deploy repeats it, because the port does not work.
+func warnOfRefusedPorts(p *Prediction) {
+	if p.After == nil {
+		return
+	}
+	engines := ingress.EnginesOf(p.After)
+	for name, c := range serviceChanges(p.Plan.Changes) {
+		svc, _ := p.After.Services.Named(name)
+		mayHost := func(n *api.Node) bool { return model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement()) }
+		if refusal, found := engines.Refusal(svc, mayHost); found {
+			remark.Add(c, remark.Remark{Code: remark.Port, Text: "its " + refusal.What, Next: refusal.Remedy})
+		}
+	}
 }
 
 // formerOwner names another service with a running task that has a matching ingress entry, or returns "".

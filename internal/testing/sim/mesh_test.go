@@ -4,8 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
+	"skep/internal/docker/ingress"
 	"skep/model"
+	"skep/store"
 )
 
 // route shows the engines what became of a task. One that failed is taken to have run for a moment.
@@ -91,4 +95,60 @@ func TestRollbackKeepsTasksIfTheNewTargetNeverStarted(t *testing.T) {
 	s.do("service web image=missing port=none port=ingress:8080:81", 30)
 	s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, "a:1 b:1")
 	s.check(len(s.started) == 2 && !s.wasClosed, "started %v; the port was closed: %t", s.started, s.wasClosed)
+}
+
+// setVersion gives a node a version of Docker. No swarmd reports its backend, so from 29.10 that may be nftables.
+func (s *scenario) setVersion(id, version string) {
+	s.Do(s.t, func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get(id)
+		n = proto.CloneOf(n)
+		n.Description.Engine.EngineVersion = version
+		return tx.Update(n)
+	})
+}
+
+func (s *scenario) expectEarlierTargets(want int) {
+	s.t.Helper()
+	got := 0
+	for _, t := range s.Tasks() {
+		if t.GetStatus().GetState() == api.TaskState_RUNNING && ingress.Extended(t) {
+			got++
+		}
+	}
+	s.check(got == want, "%d running tasks list an earlier target, want %d", got, want)
+}
+
+func TestEarlierTargetsDependOnTheEngines(t *testing.T) {
+	for versions, want := range map[string]int{"29.7.2 29.9.3": 2, "26.1.5 29.8.0": 2, "29.8.0 29.9.3": 0, "26.1.5 29.10.2": 0} {
+		t.Run(versions, func(t *testing.T) {
+			s := newScenario(t, meshCluster+"replicas=2")
+			a, b, _ := strings.Cut(versions, " ")
+			s.setVersion("a", a)
+			s.setVersion("b", b)
+			s.do("service web port=none port=ingress:8080:81", 30)
+			s.expectEarlierTargets(want)
+			s.do("rollback web", 30)
+			s.expectEarlierTargets(want)
+			s.check(len(s.running()) == 2, "running: %v", s.running())
+		})
+	}
+}
+
+func TestEarlierTargetsAfterNftablesAppears(t *testing.T) {
+	// The tasks converge on one list, unless the other engine would close the port for that.
+	for other, want := range map[string]int{"29.8.0": 0, "29.7.2": 2} {
+		t.Run(other, func(t *testing.T) {
+			s := newScenario(t, meshCluster+"replicas=2")
+			s.do("service web port=none port=ingress:8080:81", 30)
+			s.setVersion("a", other)
+			s.setVersion("b", "29.10.2")
+			s.do("lead", 30)
+			s.expectEarlierTargets(2)
+			s.do("service web replicas=3", 60)
+			s.expectEarlierTargets(want)
+			started := len(s.started)
+			s.do("lead", 30)
+			s.check(len(s.running()) == 3 && len(s.started) == started, "running: %v; started: %v", s.running(), s.started)
+		})
+	}
 }
