@@ -275,6 +275,15 @@ docker-1 push --quiet "$image"
 for n; do "docker-$n" pull --quiet "$image"; done
 `
 
+// pushVersion implements "push-version IMAGE NAME", which pushes a copy of an image with another digest. A mere tag
+// would not count as an update.
+const pushVersion = `#!/bin/sh -e
+container=$(docker-1 create "$1")
+docker-1 commit --change "LABEL name=$2" "$container" "$2"
+docker-1 rm --volumes "$container"
+push-image "$2"
+`
+
 // setup adds Skep's binaries and the per-engine commands to a script's environment.
 func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	own := filepath.Join(env.WorkDir, ".bin")
@@ -295,8 +304,10 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 		env.Setenv("SOCKET"+strconv.Itoa(e.number), e.Socket)
 		env.Setenv("ADDRESS"+strconv.Itoa(e.number), e.Addr)
 	}
-	if err := writeProgram(filepath.Join(own, "push-image"), []byte(pushImage)); err != nil {
-		return err
+	for name, program := range map[string]string{"push-image": pushImage, "push-version": pushVersion} {
+		if err := writeProgram(filepath.Join(own, name), []byte(program)); err != nil {
+			return err
+		}
 	}
 	if err := os.Symlink(filepath.Join(filepath.Dir(engines[0].dir), "peer"), filepath.Join(own, "peer")); err != nil {
 		return err
