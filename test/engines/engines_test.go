@@ -69,19 +69,20 @@ func params(t *testing.T, paths []string) testscript.Params {
 // paramsWith is params for a certain firewall backend.
 func paramsWith(t *testing.T, paths []string, withNftables bool) testscript.Params {
 	bin := binaries(t)
-	needed := map[string]int{}
+	scripts := map[string][]byte{}
 	for _, path := range paths {
-		needed[strings.TrimSuffix(filepath.Base(path), ".txtar")] = enginesOf(must(os.ReadFile(path)))
+		scripts[strings.TrimSuffix(filepath.Base(path), ".txtar")] = must(os.ReadFile(path))
 	}
 	return testscript.Params{
 		Files: paths, RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			name := strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")
 			settings := Settings{backendKey: nil}
-			if withNftables && !isWithoutIPVS(env) {
+			runsRelease := bytes.Contains(scripts[name], []byte("$RELEASE")) // up to 0.13.0, swarmd refuses nftables
+			if withNftables && !isWithoutIPVS(env) && !runsRelease {
 				settings[backendKey] = nftables
 			}
-			engines, err := startWith(env.T().(testing.TB), settings, needed[name])
+			engines, err := startWith(env.T().(testing.TB), settings, enginesOf(scripts[name]))
 			if err != nil {
 				return err
 			}
