@@ -30,7 +30,7 @@ func TestUpgradeFrom12(t *testing.T) {
 
 func runUpgrades(t *testing.T, commit string, scripts []string) {
 	release := releasedBinaries(t, commit)
-	p := paramsWith(t, scripts, false) // releases up to 0.13.0 refuse the nftables backend
+	p := params(t, scripts)
 	withEngines := p.Setup
 	p.Setup = func(env *testscript.Env) error {
 		env.Setenv("RELEASE", release)
