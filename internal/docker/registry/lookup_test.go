@@ -93,7 +93,7 @@ func TestRegistryIsInsecureOnlyIfAllItsAddressesAre(t *testing.T) {
 		for text := range strings.FieldsSeq(list) {
 			addresses = append(addresses, netip.MustParseAddr(text))
 		}
-		if got := s.areInsecure(addresses); got != want {
+		if got := s.endpointAt("registry", addresses).insecure; got != want {
 			t.Errorf("a registry with the addresses %q is insecure: %t, want %t", list, got, want)
 		}
 	}

@@ -63,16 +63,19 @@ func (c *Client) settings(ctx context.Context) Settings {
 	return c.Settings(ctx)
 }
 
+func (c *Client) mayAskEngine(e endpoint) bool { return c.Engine != "" && !e.partlyInsecure }
+
 // Check asks a registry whether it accepts a login. The error has kind Denied if it does not.
 func (c *Client) Check(ctx context.Context, host string, login Login) error {
 	ping := func(ctx context.Context, r *remote.Registry) error { return r.Ping(ctx) }
-	err := c.call(ctx, c.settings(ctx).endpoint(ctx, host), loginTimeout, login, ping)
+	e := c.settings(ctx).endpoint(ctx, host)
+	err := c.call(ctx, e, loginTimeout, login, ping)
 	if err == nil {
 		return nil
 	}
 	kind := kindOf(err)
 	// An engine cannot try a registry token. A refused login is not repeated, which could lock its account.
-	if c.Engine != "" && login.RegistryToken == "" && kind != model.Denied {
+	if c.mayAskEngine(e) && login.RegistryToken == "" && kind != model.Denied {
 		ofEngine := c.checkOnEngine(ctx, host, login)
 		if ofEngine == nil {
 			return nil
@@ -122,13 +125,14 @@ func (c *Client) Inspect(
 			return out, nil
 		}
 	}
-	if err = c.call(ctx, settings.endpoint(ctx, ref.Registry), timeout, login, lookUp); err == nil {
+	e := settings.endpoint(ctx, ref.Registry)
+	if err = c.call(ctx, e, timeout, login, lookUp); err == nil {
 		return out, nil
 	}
 	kind := kindOf(err)
 	// Sending a refused login again could lock the account.
 	refused := login != Login{} && statusOf(err) == http.StatusUnauthorized
-	if c.Engine != "" && !refused {
+	if c.mayAskEngine(e) && !refused {
 		found, ofEngine := c.inspectOnEngine(ctx, image, login)
 		if ofEngine == nil {
 			return found, nil
@@ -167,6 +171,10 @@ func (c *Client) call(
 	if err = f(ctx, r); e.insecure && errors.Is(err, http.ErrSchemeMismatch) {
 		r.PlainHTTP = true
 		err = f(ctx, r)
+	}
+	if noAnswer := err != nil && statusOf(err) == 0; noAnswer && e.partlyInsecure {
+		return fmt.Errorf("%w; only some of its addresses count as insecure, so it needs a trusted certificate, "+
+			"or its name in the insecure-registries of the manager's engine", err)
 	}
 	return err
 }

@@ -44,6 +44,9 @@ type endpoint struct {
 	host string
 	// insecure skips the verification of certificates, and allows a fallback to plainHTTP.
 	insecure, plainHTTP bool
+	// partlyInsecure means that the engine lists some of its addresses as insecure, but not all. Before Docker 29.8.2,
+	// an engine would send a login to any of them in cleartext, so it must not be asked.
+	partlyInsecure bool
 }
 
 func (s Settings) endpoint(ctx context.Context, host string) endpoint {
@@ -51,24 +54,29 @@ func (s Settings) endpoint(ctx context.Context, host string) endpoint {
 		return endpoint{host: host, insecure: !index.Secure}
 	}
 	name := (&url.URL{Host: host}).Hostname()
-	insecure := name == "localhost" || net.ParseIP(name).IsLoopback()
-	if !insecure && len(s.InsecureRegistryCIDRs) > 0 {
-		addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // the request reports the error
-		insecure = s.areInsecure(addresses)
+	if name == "localhost" || net.ParseIP(name).IsLoopback() {
+		return endpoint{host: host, insecure: true}
 	}
-	return endpoint{host: host, insecure: insecure}
+	if len(s.InsecureRegistryCIDRs) == 0 {
+		return endpoint{host: host}
+	}
+	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // the request reports the error
+	return s.endpointAt(host, addresses)
 }
 
-// areInsecure reports whether the engine lists all addresses of a registry as insecure. One such address is not enough,
-// because the login could go to any of them.
-func (s Settings) areInsecure(addresses []netip.Addr) bool {
+// endpointAt returns an insecure endpoint only if the engine lists all of its addresses, because a login could go to any.
+func (s Settings) endpointAt(host string, addresses []netip.Addr) endpoint {
+	listed := 0
 	for _, address := range addresses {
 		covers := func(p netip.Prefix) bool { return p.Contains(address.Unmap()) }
-		if !slices.ContainsFunc(s.InsecureRegistryCIDRs, covers) {
-			return false
+		if slices.ContainsFunc(s.InsecureRegistryCIDRs, covers) {
+			listed++
 		}
 	}
-	return len(addresses) > 0
+	if listed == 0 {
+		return endpoint{host: host}
+	}
+	return endpoint{host: host, insecure: listed == len(addresses), partlyInsecure: listed < len(addresses)}
 }
 
 // mirrors returns the mirrors of a registry. An engine has them only for Docker Hub.
