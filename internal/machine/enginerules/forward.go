@@ -1,6 +1,7 @@
 package enginerules
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -11,14 +12,23 @@ const gatewayBridge = "docker_gwbridge"
 // blocksPublishedPorts reports whether iptables' filter table, as iptables-save prints it, drops every new connection
 // to a task. An engine with the nftables backend accepts such packets only in its own table, so the policy that the
 // iptables backend or ufw has set applies to them. A rule that might accept one counts as the operator's answer to that.
-func blocksPublishedPorts(filter string) bool {
+// uplinks names the interfaces on which visitors arrive, as far as they are known.
+func blocksPublishedPorts(filter string, uplinks []string) bool {
 	if !strings.Contains(filter, ":FORWARD DROP ") {
 		return false
 	}
-	targets := map[string][]string{} // of the rules that such a packet may match, by chain
+	var rules []rule
 	for line := range strings.Lines(filter) {
 		if words := strings.Fields(line); len(words) > 2 && words[0] == "-A" {
-			targets[words[1]] = append(targets[words[1]], targetForVisitor(words[2:]))
+			rules = append(rules, rule{chain: words[1], words: words[2:]})
+		}
+	}
+	v := visitor{uplinks: uplinks}
+	v.foreignMarks = v.marksOfOthers(rules)
+	targets := map[string][]string{} // of the rules that such a packet may match, by chain
+	for _, r := range rules {
+		if v.mayMatch(r) {
+			targets[r.chain] = append(targets[r.chain], cmp.Or(r.value("-j"), r.value("-g")))
 		}
 	}
 	reached := []string{"FORWARD"}
@@ -32,32 +42,67 @@ func blocksPublishedPorts(filter string) bool {
 	return !slices.Contains(reached, "ACCEPT") && !slices.Contains(reached, "NFQUEUE")
 }
 
-// targetForVisitor returns the target of a rule, or "" if a visitor's first packet to a task cannot match it.
-func targetForVisitor(words []string) (target string) {
-	for i := range len(words) - 1 {
-		option, value := words[i], words[i+1]
-		if negated := i > 0 && words[i-1] == "!"; !negated && excludesVisitor(option, value) {
-			return ""
-		}
-		if option == "-j" || option == "-g" {
-			target = value
-		}
-	}
-	return target
+// rule is a line of iptables-save.
+type rule struct {
+	chain string
+	words []string
 }
 
-func excludesVisitor(option, value string) bool {
+// value returns the word after an option, or "".
+func (r rule) value(option string) string {
+	if i := slices.Index(r.words, option); i >= 0 && i+1 < len(r.words) {
+		return r.words[i+1]
+	}
+	return ""
+}
+
+// visitor describes the first packet from outside to a task.
+type visitor struct {
+	uplinks []string
+	// foreignMarks are those that only other packets get, such as the ones from Tailscale's interface.
+	foreignMarks []string
+}
+
+func (v visitor) marksOfOthers(rules []rule) (marks []string) {
+	for _, r := range rules {
+		if mark := r.value("--set-xmark"); mark != "" && !v.mayMatch(r) {
+			marks = append(marks, mark)
+		}
+	}
+	return marks
+}
+
+func (v visitor) mayMatch(r rule) bool {
+	for i := range len(r.words) - 1 {
+		negated := i > 0 && r.words[i-1] == "!"
+		if !negated && v.isExcludedBy(r.words[i], r.words[i+1]) {
+			return false
+		}
+	}
+	return true
+}
+
+func (v visitor) isExcludedBy(option, value string) bool {
 	switch option {
 	case "--ctstate", "--state":
 		return !strings.Contains(value, "NEW") && !strings.Contains(value, "DNAT")
 	case "-p":
 		return value == "icmp"
+	case "--mark":
+		return slices.Contains(v.foreignMarks, value)
 	case "-i":
-		return value == gatewayBridge || value == "docker0"
+		if len(v.uplinks) == 0 {
+			return value == gatewayBridge || value == "docker0"
+		}
+		return !slices.ContainsFunc(v.uplinks, func(uplink string) bool { return namesInterface(value, uplink) })
 	case "-o":
-		prefix, isPattern := strings.CutSuffix(value, "+")
-		matches := value == gatewayBridge || isPattern && strings.HasPrefix(gatewayBridge, prefix)
-		return !matches
+		return !namesInterface(value, gatewayBridge)
 	}
 	return false
+}
+
+// namesInterface reports whether a name, or a prefix that ends in "+", matches an interface.
+func namesInterface(pattern, name string) bool {
+	prefix, isPrefix := strings.CutSuffix(pattern, "+")
+	return pattern == name || isPrefix && strings.HasPrefix(name, prefix)
 }

@@ -15,6 +15,11 @@ func TestForwardPolicyBesideNftables(t *testing.T) {
 -A ufw-user-input -p tcp -m tcp --dport 80 -j ACCEPT
 -A ufw-user-limit-accept -j ACCEPT
 `
+	const tailscale = drop + `-A FORWARD -j ts-forward
+-A ts-forward -i tailscale0 -j MARK --set-xmark 0x40000/0xff0000
+-A ts-forward -m mark --mark 0x40000/0xff0000 -j ACCEPT
+-A ts-forward -o tailscale0 -j ACCEPT
+`
 	for name, c := range map[string]struct {
 		filter  string
 		blocked bool
@@ -31,11 +36,15 @@ func TestForwardPolicyBesideNftables(t *testing.T) {
 		"Docker's mark":           {drop + "-A FORWARD -m mark --mark 0x1 -j ACCEPT\n", false},
 		"firewalld with iptables": {drop + "-A FORWARD -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT\n", false},
 		"a goto":                  {drop + "-A FORWARD -g ZONE\n-A ZONE -j ACCEPT\n", false},
+		"wg-quick":                {drop + "-A FORWARD -i wg0 -j ACCEPT\n", true},
+		"libvirt":                 {drop + "-A FORWARD -s 192.168.122.0/24 -i virbr0 -j ACCEPT\n", true},
+		"Tailscale":               {tailscale, true},
+		"the uplink":              {drop + "-A FORWARD -i eth+ -j ACCEPT\n", false},
 		"ufw's default":           {ufw, true},
 		"ufw with a routed port":  {ufw + "-A ufw-user-forward -p tcp -m tcp --dport 80 -j ACCEPT\n", false},
 		"ufw with the bridge":     {ufw + "-A ufw-user-forward -o docker_gwbridge -j ACCEPT\n", false},
 	} {
-		if got := blocksPublishedPorts(c.filter); got != c.blocked {
+		if got := blocksPublishedPorts(c.filter, []string{"eth0"}); got != c.blocked {
 			t.Errorf("%s: got %v, want %v", name, got, c.blocked)
 		}
 	}

@@ -89,7 +89,8 @@ func inspectNftables(ctx context.Context, masquerades bool) (hostnet.RuleFaults,
 		return hostnet.RuleFaults{}, fmt.Errorf("list the table ip %s: %w", bridgesTable, err)
 	}
 	filter, _ := exec.CommandContext(ctx, "iptables-save", "-t", "filter").Output() // such a machine need not have iptables
-	return hostnet.RuleFaults{Missing: masquerades && !hasRules, ForwardDropped: blocksPublishedPorts(string(filter))}, nil
+	dropped := blocksPublishedPorts(string(filter), hostnet.Uplinks())
+	return hostnet.RuleFaults{Missing: masquerades && !hasRules, ForwardDropped: dropped}, nil
 }
 
 // ForwardingOff reports whether net.ipv4.ip_forward is 0. Only an engine with the iptables backend turns that on.

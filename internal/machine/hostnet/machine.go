@@ -36,6 +36,20 @@ func Routes() []string {
 	return slices.Compact(routes)
 }
 
+// Uplinks returns the names of the interfaces that have an IPv4 default route, as far as it can read them.
+func Uplinks() (names []string) {
+	_ = eachRoute(func(destination netip.Prefix, link int) bool {
+		if destination.Bits() != 0 {
+			return true
+		}
+		if uplink, err := net.InterfaceByIndex(link); err == nil {
+			names = append(names, uplink.Name)
+		}
+		return true
+	})
+	return names
+}
+
 // publicAddress returns the first of own that is public, or else such an address of an interface, or "". The engine
 // listens on all of them.
 func publicAddress(own []string) string {
