@@ -46,7 +46,11 @@ func (c *Checker) Examine(ctx context.Context, e *localengine.Engine, l *enginel
 		return
 	}
 	defer c.busy.Unlock()
-	if c.verdicts == nil || c.version != l.Info.ServerVersion {
+	isOtherVersion := c.verdicts != nil && c.version != l.Info.ServerVersion
+	if isOtherVersion {
+		e.Assumptions.Forget()
+	}
+	if c.verdicts == nil || isOtherVersion {
 		c.version, c.verdicts = l.Info.ServerVersion, map[localengine.Assumption]verdict{}
 	} else if time.Since(c.examinedAt) < interval {
 		return

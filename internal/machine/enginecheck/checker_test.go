@@ -50,6 +50,7 @@ func TestOnlyALastingFailureIsReported(t *testing.T) {
 		time.Sleep(interval)
 		examine("2", "/docker/v", true)
 
+		engine.Assumptions.Record("one that another package examines", false)
 		examine("1", "/docker/volumes/v/_data", false)
 	})
 }

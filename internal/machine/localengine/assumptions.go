@@ -30,6 +30,13 @@ func (a *Assumptions) Record(assumption Assumption, holds bool) {
 	a.unmet[assumption] = true
 }
 
+// Forget drops all results, for an engine that has been replaced by another version.
+func (a *Assumptions) Forget() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	clear(a.unmet)
+}
+
 // Unmet returns the sorted texts of the assumptions that did not hold at their latest look.
 func (a *Assumptions) Unmet() (texts []string) {
 	a.mu.Lock()

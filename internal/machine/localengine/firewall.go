@@ -11,7 +11,7 @@ import (
 	"skep/internal/sys/dockerversion"
 )
 
-// UsesNftables reports whether an engine has the nftables firewall backend, whose load balancer does not use IPVS.
+// UsesNftables reports whether an engine has the nftables firewall backend.
 func UsesNftables(info system.Info) bool {
 	if info.FirewallBackend == nil {
 		return false
@@ -20,14 +20,16 @@ func UsesNftables(info system.Info) bool {
 	return name == "nftables"
 }
 
+// backendOf counts an engine before 29.10 as one with iptables. Even if it has been let into a swarm with nftables,
+// its load balancer uses IPVS.
 func backendOf(info system.Info) skep.HostNetwork_FirewallBackend {
-	if UsesNftables(info) {
+	if UsesNftables(info) && dockerversion.CheckNftables(info.ServerVersion) == nil {
 		return skep.HostNetwork_NFTABLES
 	}
 	return skep.HostNetwork_IPTABLES
 }
 
-// Backend returns the firewall backend in the engine's last answer to [Engine.Info], which a paired swarmd calls every few seconds.
+// Backend returns the backend of the load balancer in the engine's last answer to [Engine.Info], which a paired swarmd calls every few seconds.
 func (e *Engine) Backend() skep.HostNetwork_FirewallBackend {
 	return skep.HostNetwork_FirewallBackend(e.backend.Load())
 }

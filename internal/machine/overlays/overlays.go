@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
-	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
+	"skep/api/skep"
 	"skep/internal/machine/localengine"
 	"skep/internal/sys/backoff"
 	"skep/model"
@@ -65,8 +65,7 @@ func (o *Keeper) Run(ctx context.Context) {
 // follow configures the existing load balancers and each new one, until the engine stops. That is urgent, because
 // a connection keeps the timeout that held at its last packet, and a pool opens its connections as its task starts.
 func (o *Keeper) follow(ctx context.Context, canConfigureIPVS bool) error {
-	info, err := o.awaitPaired(ctx)
-	if err != nil {
+	if err := o.awaitPaired(ctx); err != nil {
 		return err
 	}
 	o.startsLeft.Store(startAttempts) // the engine may have restarted
@@ -78,7 +77,7 @@ func (o *Keeper) follow(ctx context.Context, canConfigureIPVS bool) error {
 		Filters: client.Filters{}.Add("type", "network").Add("event", "create"),
 	})
 	// The balancers of the nftables backend rely on the kernel's connection tracking, which has the long timeout.
-	needsTimeouts := canConfigureIPVS && !localengine.UsesNftables(info)
+	needsTimeouts := canConfigureIPVS && o.engine.Backend() != skep.HostNetwork_NFTABLES
 	var previous balancerTrouble
 	for {
 		var latest balancerTrouble
@@ -105,10 +104,10 @@ func (o *Keeper) follow(ctx context.Context, canConfigureIPVS bool) error {
 }
 
 // awaitPaired waits for the engine to answer, and fails unless it is the paired one.
-func (o *Keeper) awaitPaired(ctx context.Context) (system.Info, error) {
+func (o *Keeper) awaitPaired(ctx context.Context) error {
 	id := o.pairedID()
 	if id == "" {
-		return system.Info{}, errNotPaired
+		return errNotPaired
 	}
 	var early sync.WaitGroup
 	defer early.Wait()
@@ -117,9 +116,9 @@ func (o *Keeper) awaitPaired(ctx context.Context) (system.Info, error) {
 	early.Go(func() { o.configureWhileStarting(ctx) })
 	info, err := o.engine.Info(ctx)
 	if err == nil && info.Swarm.NodeID != id {
-		return system.Info{}, errNotPaired
+		return errNotPaired
 	}
-	return info, err
+	return err
 }
 
 func overlayNetworks(ctx context.Context, e *localengine.Engine) ([]network.Summary, error) {
