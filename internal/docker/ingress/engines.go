@@ -3,7 +3,6 @@ package ingress
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -11,6 +10,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/dockerversion"
+	"skep/internal/text/phrase"
 	"skep/model"
 	"skep/store"
 )
@@ -135,11 +135,4 @@ func namesOf(nodes []*api.Node) string {
 	return someNames(names)
 }
 
-func someNames(names []string) string {
-	const maxNames = 3
-	slices.Sort(names)
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-	}
-	return strings.Join(names, ", ")
-}
+func someNames(names []string) string { return phrase.FirstFew(slices.Sorted(slices.Values(names))) }

@@ -132,7 +132,7 @@ func (c Cutoff) Remedy() string {
 		edit += ", and mode: host to the ports of " + someNames(c.Publishers) + ", which allows one replica on each node"
 	}
 	return edit + ", and deploy again; or give the machine IPVS, for which it must not be an unprivileged container, and restart Docker and swarmd; " +
-		`or from Docker 29.10, set "firewall-backend" to "nftables", which needs no IPVS`
+		`or from Docker 29.10, follow "Docker's nftables backend" in docs/reference/network.md, as that needs no IPVS`
 }
 
 func someNames(names []string) string {

@@ -347,8 +347,8 @@ var declarations = [kindCount]declaration{
 	},
 	ForwardingOff: {
 		name: "forwarding-off", severity: critical,
-		remedy: "run 'sysctl -w net.ipv4.ip_forward=1' on {name}, and remove the line that turns it off " +
-			"from /etc/sysctl.conf, /etc/sysctl.d or /etc/ufw/sysctl.conf",
+		remedy: "run 'sysctl -w net.ipv4.ip_forward=1' on {name}; to keep it after a boot, put that setting into a file in /etc/sysctl.d, " +
+			"and remove any line that turns it off from there, /etc/sysctl.conf or /etc/ufw/sysctl.conf",
 	},
 	ForwardDropped: {
 		name: "forward-dropped", severity: critical,
