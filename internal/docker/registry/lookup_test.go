@@ -3,12 +3,14 @@ package registry
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/registry"
+	"oras.land/oras-go/v2/registry/remote"
 
 	"skep/internal/testing/fakeregistry"
 )
@@ -95,6 +97,19 @@ func TestRegistryIsInsecureOnlyIfAllItsAddressesAre(t *testing.T) {
 		}
 		if got := s.endpointAt("registry", addresses).insecure; got != want {
 			t.Errorf("a registry with the addresses %q is insecure: %t, want %t", list, got, want)
+		}
+	}
+}
+
+func TestEngineIsAskedAboutAPartlyInsecureRegistryOnlyIfThatHasTLS(t *testing.T) {
+	t.Parallel()
+	c := &Client{Engine: "unix:///unused"}
+	for _, server := range []*httptest.Server{httptest.NewServer(nil), httptest.NewTLSServer(nil)} {
+		defer server.Close()
+		e := endpoint{host: server.Listener.Addr().String(), partlyInsecure: true}
+		err := c.call(t.Context(), e, loginTimeout, Login{}, func(ctx context.Context, r *remote.Registry) error { return r.Ping(ctx) })
+		if got, want := c.mayAskEngine(e, err), server.TLS != nil; err == nil || got != want {
+			t.Errorf("after %v, the engine is asked: %t, want %t", err, got, want)
 		}
 	}
 }

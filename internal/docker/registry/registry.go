@@ -63,7 +63,11 @@ func (c *Client) settings(ctx context.Context) Settings {
 	return c.Settings(ctx)
 }
 
-func (c *Client) mayAskEngine(e endpoint) bool { return c.Engine != "" && !e.partlyInsecure }
+// mayAskEngine reports whether the engine may repeat a request that has failed with err.
+func (c *Client) mayAskEngine(e endpoint, err error) bool {
+	_, speaksTLS := errors.AsType[*tls.CertificateVerificationError](err) // only the engine may know its CA
+	return c.Engine != "" && (speaksTLS || !e.partlyInsecure)
+}
 
 // Check asks a registry whether it accepts a login. The error has kind Denied if it does not.
 func (c *Client) Check(ctx context.Context, host string, login Login) error {
@@ -75,7 +79,7 @@ func (c *Client) Check(ctx context.Context, host string, login Login) error {
 	}
 	kind := kindOf(err)
 	// An engine cannot try a registry token. A refused login is not repeated, which could lock its account.
-	if c.mayAskEngine(e) && login.RegistryToken == "" && kind != model.Denied {
+	if c.mayAskEngine(e, err) && login.RegistryToken == "" && kind != model.Denied {
 		ofEngine := c.checkOnEngine(ctx, host, login)
 		if ofEngine == nil {
 			return nil
@@ -132,7 +136,7 @@ func (c *Client) Inspect(
 	kind := kindOf(err)
 	// Sending a refused login again could lock the account.
 	refused := login != Login{} && statusOf(err) == http.StatusUnauthorized
-	if c.mayAskEngine(e) && !refused {
+	if c.mayAskEngine(e, err) && !refused {
 		found, ofEngine := c.inspectOnEngine(ctx, image, login)
 		if ofEngine == nil {
 			return found, nil

@@ -45,7 +45,7 @@ type endpoint struct {
 	// insecure skips the verification of certificates, and allows a fallback to plainHTTP.
 	insecure, plainHTTP bool
 	// partlyInsecure means that the engine lists some of its addresses as insecure, but not all. Before Docker 29.8.2,
-	// an engine would send a login to any of them in cleartext, so it must not be asked.
+	// an engine would send a login to any of them in cleartext, so it is asked only about a registry that has TLS.
 	partlyInsecure bool
 }
 
