@@ -73,6 +73,9 @@ func (v visitor) marksOfOthers(rules []rule) (marks []string) {
 }
 
 func (v visitor) mayMatch(r rule) bool {
+	if r.value("-o") == gatewayBridge {
+		v.uplinks = nil // the operator has written this rule for tasks, perhaps to admit only a VPN
+	}
 	for i := range len(r.words) - 1 {
 		negated := i > 0 && r.words[i-1] == "!"
 		if !negated && v.isExcludedBy(r.words[i], r.words[i+1]) {
