@@ -32,6 +32,7 @@ func (e Engines) Refusal(svc *api.Service, isHost func(*api.Node) bool) (Refusal
 	return Refusal{
 		What: fmt.Sprintf("tasks on %s refuse connections to %s, because of a fault in Docker's nftables backend "+
 			"with a port of the routing mesh that equals its target", namesOf(hosts), someNames(slices.Compact(entries))),
-		Remedy: "let the program listen on another port than the published one, or give the port mode: host",
+		Remedy: "let the program listen on another port than the published one; or for one replica on each node, " +
+			"deploy without the port, and then with it and mode: host",
 	}, len(hosts) > 0
 }

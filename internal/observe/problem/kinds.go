@@ -322,7 +322,7 @@ var declarations = [kindCount]declaration{
 	},
 	PortRefused: {
 		name: "port-refused", severity: warning,
-		remedy: "let the program listen on another port than the published one, or give the port mode: host",
+		remedy: "let the program listen on another port than the published one",
 	},
 	FirewallOff: {
 		name: "firewall-off", severity: note,
