@@ -3,14 +3,12 @@ package registry
 import (
 	"context"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/registry"
-	"oras.land/oras-go/v2/registry/remote"
 
 	"skep/internal/testing/fakeregistry"
 )
@@ -101,15 +99,13 @@ func TestRegistryIsInsecureOnlyIfAllItsAddressesAre(t *testing.T) {
 	}
 }
 
-func TestEngineIsAskedAboutAPartlyInsecureRegistryOnlyIfThatHasTLS(t *testing.T) {
+func TestOnlyAStrictEngineIsAskedAboutAPartlyInsecureRegistry(t *testing.T) {
 	t.Parallel()
 	c := &Client{Engine: "unix:///unused"}
-	for _, server := range []*httptest.Server{httptest.NewServer(nil), httptest.NewTLSServer(nil)} {
-		defer server.Close()
-		e := endpoint{host: server.Listener.Addr().String(), partlyInsecure: true}
-		err := c.call(t.Context(), e, loginTimeout, Login{}, func(ctx context.Context, r *remote.Registry) error { return r.Ping(ctx) })
-		if got, want := c.mayAskEngine(e, err), server.TLS != nil; err == nil || got != want {
-			t.Errorf("after %v, the engine is asked: %t, want %t", err, got, want)
+	for version, want := range map[string]bool{"26.1.5+dfsg1": false, "29.8.1": false, "dev": false, "29.8.2": true, "29.10.0": true} {
+		s := Settings{Version: version}
+		if got := c.mayAskEngine(s, endpoint{partlyInsecure: true}); got != want || !c.mayAskEngine(s, endpoint{}) {
+			t.Errorf("Docker %s is asked: %t, want %t, and about any other registry", version, got, want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
 	"skep/api/skep"
+	"skep/internal/sys/dockerversion"
 	"skep/model"
 )
 
@@ -63,23 +64,25 @@ func (c *Client) settings(ctx context.Context) Settings {
 	return c.Settings(ctx)
 }
 
-// mayAskEngine reports whether the engine may repeat a request that has failed with err.
-func (c *Client) mayAskEngine(e endpoint, err error) bool {
-	_, speaksTLS := errors.AsType[*tls.CertificateVerificationError](err) // only the engine may know its CA
-	return c.Engine != "" && (speaksTLS || !e.partlyInsecure)
+// mayAskEngine reports whether the engine may repeat a request that has failed. An older engine would send the login
+// to any address of a partly insecure registry, in cleartext or without verifying it.
+func (c *Client) mayAskEngine(s Settings, e endpoint) bool {
+	wouldLeak := e.partlyInsecure && !dockerversion.NeedsAllAddressesInsecure(s.Version)
+	return c.Engine != "" && !wouldLeak
 }
 
 // Check asks a registry whether it accepts a login. The error has kind Denied if it does not.
 func (c *Client) Check(ctx context.Context, host string, login Login) error {
 	ping := func(ctx context.Context, r *remote.Registry) error { return r.Ping(ctx) }
-	e := c.settings(ctx).endpoint(ctx, host)
+	settings := c.settings(ctx)
+	e := settings.endpoint(ctx, host)
 	err := c.call(ctx, e, loginTimeout, login, ping)
 	if err == nil {
 		return nil
 	}
 	kind := kindOf(err)
 	// An engine cannot try a registry token. A refused login is not repeated, which could lock its account.
-	if c.mayAskEngine(e, err) && login.RegistryToken == "" && kind != model.Denied {
+	if c.mayAskEngine(settings, e) && login.RegistryToken == "" && kind != model.Denied {
 		ofEngine := c.checkOnEngine(ctx, host, login)
 		if ofEngine == nil {
 			return nil
@@ -136,7 +139,7 @@ func (c *Client) Inspect(
 	kind := kindOf(err)
 	// Sending a refused login again could lock the account.
 	refused := login != Login{} && statusOf(err) == http.StatusUnauthorized
-	if c.mayAskEngine(e, err) && !refused {
+	if c.mayAskEngine(settings, e) && !refused {
 		found, ofEngine := c.inspectOnEngine(ctx, image, login)
 		if ofEngine == nil {
 			return found, nil

@@ -15,7 +15,11 @@ import (
 const engineTimeout = 2 * time.Second
 
 // Settings are an engine's mirrors and insecure registries.
-type Settings registry.ServiceConfig
+type Settings struct {
+	registry.ServiceConfig
+	// Version is that of the engine.
+	Version string
+}
 
 // EngineSettings returns a function that reads the settings of the engine at an address. They are empty if
 // the address is empty or the engine does not answer.
@@ -35,7 +39,7 @@ func EngineSettings(address string) func(context.Context) Settings {
 		if err != nil || r.Info.RegistryConfig == nil {
 			return Settings{}
 		}
-		return Settings(*r.Info.RegistryConfig)
+		return Settings{ServiceConfig: *r.Info.RegistryConfig, Version: r.Info.ServerVersion}
 	}
 }
 
@@ -44,8 +48,7 @@ type endpoint struct {
 	host string
 	// insecure skips the verification of certificates, and allows a fallback to plainHTTP.
 	insecure, plainHTTP bool
-	// partlyInsecure means that the engine lists some of its addresses as insecure, but not all. Before Docker 29.8.2,
-	// an engine would send a login to any of them in cleartext, so it is asked only about a registry that has TLS.
+	// partlyInsecure means that the engine lists some of its addresses as insecure, but not all.
 	partlyInsecure bool
 }
 

@@ -1,4 +1,4 @@
-// Package dockerversion says what a version of Docker Engine does with its firewall and its routing mesh.
+// Package dockerversion says what a version of Docker Engine does with its firewall, its routing mesh and registries.
 //
 // A development build has no number. It counts neither as older nor as newer than any release.
 package dockerversion

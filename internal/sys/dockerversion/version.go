@@ -9,21 +9,25 @@ import (
 const oldestSwarm = 17
 
 // compare orders a version such as "29.10.0-rc.1" and a release, and returns false if the version has no number.
-func compare(version string, major, minor int) (order int, known bool) {
-	own := make([]int, 2)
-	_, _ = fmt.Sscanf(version, "%d.%d", &own[0], &own[1]) // what is missing stays 0
-	return slices.Compare(own, []int{major, minor}), own[0] >= oldestSwarm
+func compare(version string, release ...int) (order int, known bool) {
+	own := make([]int, 3)
+	_, _ = fmt.Sscanf(version, "%d.%d.%d", &own[0], &own[1], &own[2]) // what is missing stays 0
+	return slices.Compare(own[:len(release)], release), own[0] >= oldestSwarm
 }
 
-func before(version string, major, minor int) bool {
-	order, known := compare(version, major, minor)
+func before(version string, release ...int) bool {
+	order, known := compare(version, release...)
 	return known && order < 0
 }
 
-func since(version string, major, minor int) bool {
-	order, known := compare(version, major, minor)
+func since(version string, release ...int) bool {
+	order, known := compare(version, release...)
 	return known && order >= 0
 }
+
+// NeedsAllAddressesInsecure reports whether the version is known to verify a registry unless all of its addresses are
+// listed as insecure.
+func NeedsAllAddressesInsecure(version string) bool { return since(version, 29, 8, 2) }
 
 // AllowsNftables reports whether the version is known to support the nftables firewall backend in a swarm.
 func AllowsNftables(version string) bool { return since(version, 29, 10) }
