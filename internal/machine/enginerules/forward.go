@@ -48,13 +48,16 @@ type rule struct {
 	words []string
 }
 
-// value returns the word after an option, or "".
+// value returns the word after an option, or "" if the option is missing or negated.
 func (r rule) value(option string) string {
-	if i := slices.Index(r.words, option); i >= 0 && i+1 < len(r.words) {
-		return r.words[i+1]
+	i := slices.Index(r.words, option)
+	if i < 0 || i+1 == len(r.words) || r.isNegated(i) {
+		return ""
 	}
-	return ""
+	return r.words[i+1]
 }
+
+func (r rule) isNegated(i int) bool { return i > 0 && r.words[i-1] == "!" }
 
 // visitor describes the first packet from outside to a task.
 type visitor struct {
@@ -77,8 +80,7 @@ func (v visitor) mayMatch(r rule) bool {
 		v.uplinks = nil // the operator has written this rule for tasks, perhaps to admit only a VPN
 	}
 	for i := range len(r.words) - 1 {
-		negated := i > 0 && r.words[i-1] == "!"
-		if !negated && v.isExcludedBy(r.words[i], r.words[i+1]) {
+		if !r.isNegated(i) && v.isExcludedBy(r.words[i], r.words[i+1]) {
 			return false
 		}
 	}

@@ -40,6 +40,7 @@ func TestForwardPolicyBesideNftables(t *testing.T) {
 		"libvirt":                 {drop + "-A FORWARD -s 192.168.122.0/24 -i virbr0 -j ACCEPT\n", true},
 		"Tailscale":               {tailscale, true},
 		"only a VPN to tasks":     {drop + "-A FORWARD -i wg0 -o docker_gwbridge -j ACCEPT\n", false},
+		"a VPN to all but tasks":  {drop + "-A FORWARD -i wg0 ! -o docker_gwbridge -j ACCEPT\n", true},
 		"the uplink":              {drop + "-A FORWARD -i eth+ -j ACCEPT\n", false},
 		"ufw's default":           {ufw, true},
 		"ufw with a routed port":  {ufw + "-A ufw-user-forward -p tcp -m tcp --dport 80 -j ACCEPT\n", false},
