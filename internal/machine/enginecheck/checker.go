@@ -46,11 +46,7 @@ func (c *Checker) Examine(ctx context.Context, e *localengine.Engine, l *enginel
 		return
 	}
 	defer c.busy.Unlock()
-	isOtherVersion := c.verdicts != nil && c.version != l.Info.ServerVersion
-	if isOtherVersion {
-		e.Assumptions.Forget()
-	}
-	if c.verdicts == nil || isOtherVersion {
+	if c.verdicts == nil || c.version != l.Info.ServerVersion {
 		c.version, c.verdicts = l.Info.ServerVersion, map[localengine.Assumption]verdict{}
 	} else if time.Since(c.examinedAt) < interval {
 		return

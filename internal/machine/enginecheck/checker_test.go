@@ -16,6 +16,7 @@ import (
 	"skep/agent"
 	"skep/api"
 	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/enginestop"
 	"skep/internal/machine/localengine"
 )
 
@@ -50,7 +51,6 @@ func TestOnlyALastingFailureIsReported(t *testing.T) {
 		time.Sleep(interval)
 		examine("2", "/docker/v", true)
 
-		engine.Assumptions.Record("one that another package examines", false)
 		examine("1", "/docker/volumes/v/_data", false)
 	})
 }
@@ -75,6 +75,8 @@ func TestVerdicts(t *testing.T) {
 	t.Parallel()
 	known := dataDir(t, `{"LocalAddr":"","RemoteAddr":"m:2377","AdvertiseAddr":"","DataPathAddr":"","JoinInProgress":false}`)
 	renamed, empty := dataDir(t, `{"local":"","remote":"m:2377"}`), t.TempDir()
+	huge := dataDir(t, "")
+	must(t, os.Truncate(enginestop.TasksFile(huge), 1<<30))
 	task := container.Summary{ID: "c", Names: []string{"/web.1.t"}, Labels: map[string]string{localengine.TaskIDLabel: "t"}}
 	unlabelled, other := container.Summary{ID: "c"}, container.Summary{ID: "of-compose"}
 	healthy := func(status string) container.Summary {
@@ -97,6 +99,7 @@ func TestVerdicts(t *testing.T) {
 		"an invisible directory":     {membershipFile, listing(filepath.Join(empty, "elsewhere")), undecided},
 		"no certificates":            {certificates, listing(empty), fails},
 		"a known database":           {taskDatabase, listing(known, task), holds},
+		"a huge database":            {taskDatabase, listing(huge, task), undecided},
 		"no database":                {taskDatabase, listing(empty, task), fails},
 		"no database and no task":    {taskDatabase, listing(empty, other), undecided},
 		"a known name":               {taskNames, listing(known, task), holds},

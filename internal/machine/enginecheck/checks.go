@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"skep/agent"
 	"skep/api"
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/enginelisting"
@@ -77,11 +78,27 @@ func certificates(_ context.Context, _ *localengine.Engine, l *enginelisting.Lis
 
 func isTask(c container.Summary) bool { return localengine.IsTask(c.Labels, c.Names...) }
 
+// maxDatabaseSize keeps an examination cheap. In an old swarm, the engine's database of tasks can have gigabytes.
+const maxDatabaseSize = 16 << 20
+
+// readTasks returns no records and no error if the database is too large or too busy.
+func readTasks(dataDir string) (records map[string]agent.Record, _ error) {
+	file, err := os.Stat(enginestop.TasksFile(dataDir))
+	if err != nil || file.Size() > maxDatabaseSize {
+		return nil, err
+	}
+	records, err = enginestop.ReadTasks(dataDir)
+	if errors.Is(err, enginestop.ErrBusy) {
+		return records, nil
+	}
+	return records, err
+}
+
 func taskDatabase(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
 	if !slices.ContainsFunc(l.Running, isTask) {
 		return undecided
 	}
-	records, err := enginestop.ReadTasks(l.Info.DockerRootDir)
+	records, err := readTasks(l.Info.DockerRootDir)
 	if err != nil {
 		return verdictOnFile(l, err)
 	}
@@ -105,7 +122,7 @@ func taskNames(_ context.Context, _ *localengine.Engine, l *enginelisting.Listin
 	if len(l.Running) == 0 {
 		return undecided
 	}
-	records, _ := enginestop.ReadTasks(l.Info.DockerRootDir) // taskDatabase reports a failure
+	records, _ := readTasks(l.Info.DockerRootDir) // taskDatabase reports a failure
 	for _, record := range records {
 		runsInContainer := record.Task.GetSpec().GetContainer() != nil && record.Status.GetState() == api.TaskState_RUNNING
 		isItsContainer := func(c container.Summary) bool { return c.ID == record.Status.GetContainer().GetContainerId() }

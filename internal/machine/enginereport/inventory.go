@@ -96,6 +96,8 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	found.FailingComposeChecks = failingComposeChecks(ctx, r.Engine, request.GetChecksOfProject(), l.OfCompose)
 	found.StaleCopies = r.copies.Stale(ctx, request.GetCopies())
 	found.MoveRecords = r.moveRecords(ctx, l.Info.DockerRootDir, request.GetStamps())
+	r.checker.Examine(ctx, r.Engine, l)
+	found.UnmetAssumptions = r.Engine.Assumptions.Unmet()
 	r.Engine.Stamping.Lock()
 	defer r.Engine.Stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
@@ -106,8 +108,6 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	found.ComposeFolders, found.SmallComposeVolumes = r.Compose.Folders(ctx, l.OfCompose, mountpoints)
 	found.ComposeHostNames = r.Compose.Names(ctx, l)
 	found.TasksWithoutResolver = tasksWithoutResolver(l.Early, readMachineFile)
-	r.checker.Examine(ctx, r.Engine, l)
-	found.UnmetAssumptions = r.Engine.Assumptions.Unmet()
 	inventory.Fill(report, found)
 	return report, nil
 }

@@ -94,6 +94,9 @@ func readMachineFile(path string) string {
 
 // findEarlyTasks returns the running tasks that started while the machine had no name server, and could reach one.
 func findEarlyTasks(ctx context.Context, e *localengine.Engine, dataDir string, running []container.Summary) (early enginelisting.EarlyTasks) {
+	if _, err := os.Stat(dataDir); err != nil { // swarmd does not see the engine's files
+		return early
+	}
 	found := map[upstream][]container.Summary{}
 	for _, c := range running {
 		mountsOwnFile := slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return m.Destination == resolvConf })

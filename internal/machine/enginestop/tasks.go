@@ -2,6 +2,7 @@ package enginestop
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,10 +12,16 @@ import (
 	"skep/agent"
 )
 
+// ErrBusy is the error of [ReadTasks] if the engine has not stopped writing to its database.
+var ErrBusy = errors.New("the file keeps changing")
+
+// TasksFile returns the path of the engine's database of tasks.
+func TasksFile(dataDir string) string { return filepath.Join(dataDir, "swarm", "worker", "tasks.db") }
+
 // ReadTasks returns the tasks of the engine with the given data directory, by ID. The engine has locked its database,
 // so this opens a copy. That is kept in memory, because the disk may be full.
 func ReadTasks(dataDir string) (map[string]agent.Record, error) {
-	data, err := readAtRest(filepath.Join(dataDir, "swarm", "worker", "tasks.db"))
+	data, err := readAtRest(TasksFile(dataDir))
 	if err != nil {
 		return nil, err
 	}
@@ -51,5 +58,5 @@ func readAtRest(path string) ([]byte, error) {
 		}
 		previous = data
 	}
-	return nil, fmt.Errorf("%s keeps changing", path)
+	return nil, fmt.Errorf("%s: %w", path, ErrBusy)
 }

@@ -14,6 +14,8 @@ type Assumption string
 type Assumptions struct {
 	mu    sync.Mutex
 	unmet map[Assumption]bool
+	// version is that of the engine which the results are about.
+	version string
 }
 
 // Record stores the result of the latest look at an assumption. A caller that could not tell must not call it.
@@ -30,11 +32,14 @@ func (a *Assumptions) Record(assumption Assumption, holds bool) {
 	a.unmet[assumption] = true
 }
 
-// Forget drops all results, for an engine that has been replaced by another version.
-func (a *Assumptions) Forget() {
+// setVersion drops all results if the engine has been replaced by another version.
+func (a *Assumptions) setVersion(version string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	clear(a.unmet)
+	if version != a.version {
+		clear(a.unmet)
+	}
+	a.version = version
 }
 
 // Unmet returns the sorted texts of the assumptions that did not hold at their latest look.

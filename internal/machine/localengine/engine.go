@@ -75,6 +75,7 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	if err != nil {
 		return system.Info{}, fmt.Errorf("the Docker Engine at %s is unreachable: start dockerd, or correct --engine: %w", e.socket, err)
 	}
+	e.Assumptions.setVersion(r.Info.ServerVersion)
 	e.backend.Store(int32(backendOf(r.Info)))
 	return r.Info, nil
 }
