@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/registry"
-	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/vishvananda/netns"
 )
@@ -137,12 +137,12 @@ func listenInNetworkOf(pid int, address string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer own.Close()
+	defer func() { _ = own.Close() }()
 	other, err := netns.GetFromPid(pid)
 	if err != nil {
 		return nil, err
 	}
-	defer other.Close()
+	defer func() { _ = other.Close() }()
 	if err := netns.Set(other); err != nil {
 		return nil, err
 	}
