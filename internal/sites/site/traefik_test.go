@@ -248,7 +248,7 @@ func TestCapturedSitesAgreeWithTraefik(t *testing.T) {
 	if traefikHasAnyDepth(t) {
 		const anyDepth = "Host(`**.DOMAIN.test`)"
 		rivals = append(rivals, anyDepth, anyDepth+";1000", anyDepth+" && PathPrefix(`/`)", "Host(`**.blog.DOMAIN.test`);1000")
-		sites = append(sites, "Host(`a.b.DOMAIN.test`)", "Host(`x.DOMAIN.test`)")
+		sites = append(sites, "Host(`a.b.DOMAIN.test`)", "Host(`xy.DOMAIN.test`)")
 	}
 	// Each router redirects to its own name.
 	routed := func(name, domain, ruleAndPriority string) *api.Service {
