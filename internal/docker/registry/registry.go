@@ -179,7 +179,8 @@ func (c *Client) call(
 		r.PlainHTTP = true
 		err = f(ctx, r)
 	}
-	if noAnswer := err != nil && statusOf(err) == 0; noAnswer && e.partlyInsecure {
+	noAnswer := err != nil && statusOf(err) == 0
+	if noAnswer && e.partlyInsecure {
 		return fmt.Errorf("%w; only some of its addresses count as insecure, so it needs a trusted certificate, "+
 			"or its name in the insecure-registries of the manager's engine", err)
 	}
