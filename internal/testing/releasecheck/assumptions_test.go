@@ -16,14 +16,14 @@ func TestAssumptionsNameExistingFilesAndTests(t *testing.T) {
 	for _, file := range testFiles(t) {
 		sources.WriteString(file.text)
 	}
-	dirs := map[string]string{"TestScripts": "script", "TestPaired": "paired", "TestDeployChecks": "checks"}
+	dirs := map[string]string{"TestScripts": "script", "TestPaired": "paired/*", "TestDeployChecks": "checks"}
 	for _, name := range submatches("`(Test[\\w/-]+)`", page) {
 		test, script, hasScript := strings.Cut(name, "/")
 		if !strings.Contains(sources.String(), "\nfunc "+test+"(") {
 			t.Errorf("the page names %s, which does not exist", test)
 		}
 		if hasScript {
-			read(t, root, "test/engines/testdata", dirs[test], script+".txtar")
+			requireOneScript(t, dirs[test], script)
 		}
 	}
 }

@@ -70,6 +70,15 @@ func testFiles(t *testing.T) []testFile {
 	return files
 }
 
+// requireOneScript fails unless exactly one engine script in the folders that match the pattern dir has that name.
+func requireOneScript(t *testing.T, dir, name string) {
+	t.Helper()
+	pattern := path.Join("test/engines/testdata", dir, name+".txtar")
+	if found, err := fs.Glob(os.DirFS(root), pattern); err != nil || len(found) != 1 {
+		t.Errorf("%s matches %v, want one script (error: %v)", pattern, found, err)
+	}
+}
+
 func TestPlansHaveEverySuite(t *testing.T) {
 	t.Parallel()
 	leftOut := map[string]string{
@@ -138,14 +147,25 @@ func TestEveryScriptBelongsToATest(t *testing.T) {
 				return false
 			}
 			byPath := strings.Contains(file.text, dir+base) || strings.Contains(file.text, dir+"*.txtar")
+			byFeature := strings.Contains(file.text, path.Dir(path.Clean(dir))+"/*/*.txtar")
 			byName := strings.Contains(file.text, strconv.Quote(strings.TrimSuffix(base, ".txtar")))
-			return byPath || byName && strings.HasPrefix(path.Base(file.path), path.Base(dir))
+			return byPath || byFeature || byName && strings.HasPrefix(path.Base(file.path), path.Base(dir))
 		}
 		if !slices.ContainsFunc(files, namesScript) {
 			t.Errorf("no test of %s runs %s", pkg, script)
 		}
 		if len(submatches(`^(?:\[\S+\] )*(skip\b|\[!?exec:)`, read(t, root, script))) > 0 {
 			t.Errorf("%s skips steps: let it fail without its tool, and add the tool to .ci/install", script)
+		}
+	}
+}
+
+// A script's subtest is named without its folder, so -run could not tell two scripts with one name apart.
+func TestPairedScriptsHaveUniqueNames(t *testing.T) {
+	t.Parallel()
+	for _, script := range filesEndingIn(t, ".txtar") {
+		if strings.HasPrefix(script, "test/engines/testdata/paired/") {
+			requireOneScript(t, "paired/*", strings.TrimSuffix(path.Base(script), ".txtar"))
 		}
 	}
 }
@@ -176,10 +196,10 @@ func TestSelectionsNameExistingTests(t *testing.T) {
 			t.Errorf("a make target selects %s, which does not exist", match[1])
 		}
 	}
-	dirs := map[string]string{"TestScripts": "script", "TestPaired": "paired", "TestBackups": "backup", "TestUpgrade": "upgrade"}
+	dirs := map[string]string{"TestScripts": "script", "TestPaired": "paired/*", "TestBackups": "backup", "TestUpgrade": "upgrade"}
 	for _, match := range regexp.MustCompile(`(Test\w+)\$\$[^|]*/\^\(?([\w|-]+)`).FindAllStringSubmatch(suites, -1) {
 		for name := range strings.SplitSeq(match[2], "|") {
-			read(t, root, "test/engines/testdata", dirs[match[1]], name+".txtar")
+			requireOneScript(t, dirs[match[1]], name)
 		}
 	}
 }
