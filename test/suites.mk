@@ -123,15 +123,31 @@ MAIN_FEATURES := $(MAIN_FEATURES)|^TestPaired$$/^(compose|devices_like_compose|e
 # test-engines-other runs every test that these patterns do not give to another target.
 OWN_TARGETS := ^Test(Apps|Nights|DeployChecks|PowerCuts|Scripts|Paired|Takeover|Backups|SlowBackups|Recovery|SlowNetwork|MoveFaults|Soak)|Numbers$$
 
+# FEATURE names a folder of the paired scripts. Only the command line can set it.
+FEATURE :=
+PAIRED_DIR := test/engines/testdata/paired
+FEATURES := $(sort $(notdir $(patsubst %/,%,$(dir $(wildcard $(PAIRED_DIR)/*/*.txtar)))))
+ifneq ($(FEATURE),$(firstword $(filter $(FEATURES),$(FEATURE))))
+$(error unknown FEATURE '$(FEATURE)': choose one of $(FEATURES))
+endif
+FEATURE_SCRIPTS = ^TestPaired$$/^($(shell basename -s .txtar $(PAIRED_DIR)/$(FEATURE)/*.txtar | paste -sd '|'))$$
+# The tests that test-engines runs with a feature's scripts.
+TESTS_OF_backup := |^TestBackups$$
+TESTS_OF_docker := |^TestDifferential|^TestTakeover
+TESTS_OF_project := |^TestEventsLikeCompose$$
+TESTS_OF_sites := |^TestDeployChecks$$
+TESTS_OF_stack := |^TestStackFiles$$
+RUN_FEATURE = $(if $(FEATURE),-run='$(FEATURE_SCRIPTS)$(TESTS_OF_$(FEATURE))')
+
 .PHONY: test-engines test-engines-main test-engines-workers test-engines-paired test-engines-other
-test-engines: build latest-release ## All but the slow tests (TESTFLAGS='-run TestPaired/sites' selects one).
-	cd test/engines && $(PROGRAM_TEST) -parallel=4 -timeout=0 -skip="$${SKIP_ENGINE_TESTS:-}" ./... $(TESTFLAGS)
+test-engines: build latest-release ## All but the slow tests (FEATURE=network selects a feature, TESTFLAGS='-run TestPaired/sites' a script).
+	cd test/engines && $(PROGRAM_TEST) -parallel=4 -timeout=0 -skip="$${SKIP_ENGINE_TESTS:-}" $(RUN_FEATURE) ./... $(TESTFLAGS)
 test-engines-main: build latest-release ## One script for each main feature.
 	$(ENGINE_TEST) -parallel=4 -run='$(MAIN_FEATURES)' . $(TESTFLAGS)
 test-engines-workers: build ## Engines that join as workers, without a swarmd.
 	$(ENGINE_TEST) -parallel=3 -run='^TestScripts' . $(TESTFLAGS)
-test-engines-paired: build ## Engines with a swarmd on their host.
-	$(ENGINE_TEST) -parallel=3 -run='^TestPaired' . $(TESTFLAGS)
+test-engines-paired: build ## Engines with a swarmd on their host (FEATURE=network selects a feature).
+	$(ENGINE_TEST) -parallel=3 -run='$(if $(FEATURE),$(FEATURE_SCRIPTS),^TestPaired)' . $(TESTFLAGS)
 test-engines-other: build latest-release $(SKEP_CACHE)/release-ee4afd1c/swarmd ## Comparisons with Docker and Compose, and upgrades with data.
 	$(ENGINE_TEST) -parallel=2 -skip='$(OWN_TARGETS)' . $(TESTFLAGS)
 

@@ -170,6 +170,28 @@ func TestPairedScriptsHaveUniqueNames(t *testing.T) {
 	}
 }
 
+func TestFeatureSelectsItsTests(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"test-engines", "test-engines-paired"} {
+		commands := dryRun(t, []string{target, "FEATURE=backup", "SKEP_CACHE=" + t.TempDir()})
+		patterns := submatches(`-run='\^TestPaired\$/(\^\(.*\)\$)`, commands)
+		if len(patterns) != 1 {
+			t.Fatalf("%s selects no scripts:\n%s", target, commands)
+		}
+		selection := regexp.MustCompile(patterns[0])
+		for _, script := range filesEndingIn(t, ".txtar") {
+			inside, isPaired := strings.CutPrefix(script, "test/engines/testdata/paired/")
+			feature, name := path.Split(strings.TrimSuffix(inside, ".txtar"))
+			if isPaired && selection.MatchString(name) != (feature == "backup/") {
+				t.Errorf("%s: the selection %s is wrong about %s", target, selection, inside)
+			}
+		}
+		if got, want := strings.Contains(commands, "|^TestBackups$"), target == "test-engines"; got != want {
+			t.Errorf("%s: runs TestBackups %v, want %v", target, got, want)
+		}
+	}
+}
+
 func TestEveryHostStepBelongsToAChain(t *testing.T) {
 	t.Parallel()
 	runner := read(t, root, "test/hosts/run")
