@@ -573,9 +573,9 @@ func (x *ListClaimsRequest) GetMountsOfStack() string {
 type ListClaimsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Claims []*VolumeClaim         `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
-	// Sorted by service. Managers up to 0.6.0 return none.
+	// Sorted by service.
 	Mounts []*ServiceMounts `protobuf:"bytes,2,rep,name=mounts,proto3" json:"mounts,omitempty"`
-	// With mounts_of_stack: where its single services run, or last ran. Managers up to 0.11.0 return none.
+	// With mounts_of_stack: where its single services run, or last ran.
 	Machines      []*ServiceMachine `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -332,7 +332,7 @@ type OperateStackRequest struct {
 	Operation StackDeploy_Operation `protobuf:"varint,3,opt,name=operation,proto3,enum=skep.v1.StackDeploy_Operation" json:"operation,omitempty"`
 	// Neither atomic nor detach may be set.
 	Options *DeployOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
-	// Instead of operation, so that an older leader refuses the request rather than acting on the whole stack.
+	// Instead of operation, for only some services of the stack.
 	Selected      *ServicesOperation `protobuf:"bytes,5,opt,name=selected,proto3" json:"selected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -777,8 +777,8 @@ type StackDeploy struct {
 	UndoesCancellation bool `protobuf:"varint,110,opt,name=undoes_cancellation,json=undoesCancellation,proto3" json:"undoes_cancellation,omitempty"`
 	// The services whose data it has saved before its first write.
 	Saved []string `protobuf:"bytes,200,rep,name=saved,proto3" json:"saved,omitempty"`
-	// The services with data to which a deploy user has given a new pulled image, although their backup has failed. If
-	// there are any, the undo treats pulled images as third-party.
+	// The services with data to which a deploy user has given a new pulled image, although their backup has failed, or
+	// that user has declined it. If there are any, the undo treats pulled images as third-party.
 	Unsaved []string `protobuf:"bytes,430,rep,name=unsaved,proto3" json:"unsaved,omitempty"`
 	// Set for the deploy of an UnattendedUpdate, but not for its undo.
 	Unattended *UnattendedDeploy `protobuf:"bytes,300,opt,name=unattended,proto3" json:"unattended,omitempty"`

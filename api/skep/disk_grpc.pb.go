@@ -27,7 +27,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Disk lets the leader check another manager's disk. Raft does not reveal a full one, because its
-// manager still responds to heartbeats. Older managers return UNIMPLEMENTED.
+// manager still responds to heartbeats.
 type DiskClient interface {
 	// Status describes the disk that holds the receiver's raft log.
 	Status(ctx context.Context, in *DiskStatusRequest, opts ...grpc.CallOption) (*DiskStatusResponse, error)
@@ -56,7 +56,7 @@ func (c *diskClient) Status(ctx context.Context, in *DiskStatusRequest, opts ...
 // for forward compatibility.
 //
 // Disk lets the leader check another manager's disk. Raft does not reveal a full one, because its
-// manager still responds to heartbeats. Older managers return UNIMPLEMENTED.
+// manager still responds to heartbeats.
 type DiskServer interface {
 	// Status describes the disk that holds the receiver's raft log.
 	Status(context.Context, *DiskStatusRequest) (*DiskStatusResponse, error)

@@ -565,7 +565,7 @@ type NodePrune struct {
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	// What the caller should know about a prune that did not fail. Each continues "node NAME: ".
 	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// If no image can be removed: the images that stay, largest first. Release 0.10.0 sends none.
+	// If no image can be removed: the images that stay, largest first.
 	Kept          []*UnprunedImage `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -219,7 +219,7 @@ type HostSurvey struct {
 	Needs []string `protobuf:"bytes,1,rep,name=needs,proto3" json:"needs,omitempty"`
 	// The names of the local networks to describe.
 	Networks []string `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
-	// The numbers of the ports whose holders to list. A swarmd up to 0.10.0 lists none.
+	// The numbers of the ports whose holders to list.
 	Ports         []uint32 `protobuf:"varint,140,rep,packed,name=ports,proto3" json:"ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -91,11 +91,11 @@ type GetImageHistoryResponse struct {
 	Uses []*ImageUse `protobuf:"bytes,1,rep,name=uses,proto3" json:"uses,omitempty"`
 	// One for each tag and each node that has answered.
 	Tags []*NodeTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
-	// One for each service of the stack. Empty up to release 0.12.0.
+	// One for each service of the stack.
 	Deployed []*DeployedImage `protobuf:"bytes,3,rep,name=deployed,proto3" json:"deployed,omitempty"`
-	// One for each of the sources and each node that has it. Empty unless the caller is an admin, and up to release 0.12.0.
+	// One for each of the sources and each node that has it. Empty unless the caller is an admin.
 	Sources []*SourceOnNode `protobuf:"bytes,4,rep,name=sources,proto3" json:"sources,omitempty"`
-	// The images that have failed in the stack, or were rolled back. Empty up to release 0.12.0.
+	// The images that have failed in the stack, or were rolled back.
 	Rejected      []*RejectedImage `protobuf:"bytes,5,rep,name=rejected,proto3" json:"rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -521,7 +521,7 @@ type NodeTag struct {
 	Digests []string `protobuf:"bytes,3,rep,name=digests,proto3" json:"digests,omitempty"`
 	// The leader sets this.
 	NodeId string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// The ID of the image. Empty up to release 0.12.0, and if the node cannot run shipped images.
+	// The ID of the image. Empty if the node cannot run shipped images.
 	ImageId string `protobuf:"bytes,5,opt,name=image_id,json=imageId,proto3" json:"image_id,omitempty"`
 	// The engine cannot tell whether image_id is a digest in the repository of tag, or that of a local build.
 	MayBeLocal bool `protobuf:"varint,6,opt,name=may_be_local,json=mayBeLocal,proto3" json:"may_be_local,omitempty"`

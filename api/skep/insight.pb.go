@@ -903,7 +903,7 @@ func (x *ServiceExplanation) GetCheckOutput() string {
 
 type ClusterHealthRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// If set, each problem has its relation to this stack. Managers up to 0.9.0 ignore it.
+	// If set, each problem has its relation to this stack.
 	Stack         string `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -971,8 +971,7 @@ type ClusterHealthResponse struct {
 	RootRotation *RootRotationProgress `protobuf:"bytes,12,opt,name=root_rotation,json=rootRotation,proto3" json:"root_rotation,omitempty"`
 	// Most severe first.
 	Problems []*Problem `protobuf:"bytes,13,rep,name=problems,proto3" json:"problems,omitempty"`
-	// One sentence with the worst thing that is true. It is as severe as the first problem. Managers
-	// up to 0.3.0 leave it empty.
+	// One sentence with the worst thing that is true. It is as severe as the first problem.
 	Headline string `protobuf:"bytes,14,opt,name=headline,proto3" json:"headline,omitempty"`
 	// One entry for each machine that is not down, by hostname. Empty in a swarm of one machine.
 	Losses        []*MachineLoss `protobuf:"bytes,15,rep,name=losses,proto3" json:"losses,omitempty"`
@@ -1594,7 +1593,7 @@ func (x *Problem) GetRelation() Problem_Relation {
 
 type AddressesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// If set, the response has only the subnets of this network. Managers before 0.3.0 ignore it.
+	// If set, the response has only the subnets of this network.
 	NetworkId     string `protobuf:"bytes,1,opt,name=network_id,json=networkId,proto3" json:"network_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1196,7 +1196,7 @@ type VolumeReport struct {
 	RunsWatchtower bool `protobuf:"varint,111,opt,name=runs_watchtower,json=runsWatchtower,proto3" json:"runs_watchtower,omitempty"`
 	// The MoveRecords of the node, as far as the report has room. Empty up to release 0.11.0.
 	MoveRecords []*ReportedVolume `protobuf:"bytes,150,rep,name=move_records,json=moveRecords,proto3" json:"move_records,omitempty"`
-	// Those of the sought folders that exist. Empty up to release 0.12.0.
+	// Those of the sought folders that exist.
 	FoundFolders []string `protobuf:"bytes,97,rep,name=found_folders,json=foundFolders,proto3" json:"found_folders,omitempty"`
 	// What swarmd has expected of the engine and not found, each with what no longer works. Sorted.
 	// Empty up to release 0.13.0.

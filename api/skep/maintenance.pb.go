@@ -167,7 +167,7 @@ func (x *DrainRequest) GetSilence() *durationpb.Duration {
 
 type DrainResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set if the request has a silence. Managers up to 0.3.0 ignore that, and leave this unset.
+	// Set if the request has a silence.
 	SilentUntil   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=silent_until,json=silentUntil,proto3" json:"silent_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

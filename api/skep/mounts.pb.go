@@ -146,7 +146,7 @@ type MountFacts struct {
 	SeededFolders []string `protobuf:"bytes,10,rep,name=seeded_folders,json=seededFolders,proto3" json:"seeded_folders,omitempty"`
 	// Those of its bind mounts that were edited under a running task of any service.
 	Edited []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`
-	// Those of its bind mounts that were moved away under a running task of any service.
+	// Those of its bind mounts that were moved away or deleted under a running task of any service.
 	Moved []*MovedFolder `protobuf:"bytes,41,rep,name=moved,proto3" json:"moved,omitempty"`
 	// What the nodes that have answered can provide for its host settings.
 	Needs []*NodeNeeds `protobuf:"bytes,50,rep,name=needs,proto3" json:"needs,omitempty"`
@@ -879,13 +879,15 @@ func (x *EditedMount) GetPath() string {
 	return ""
 }
 
-// MovedFolder is the source of a writable bind mount that no longer leads to the folder that a service has had.
+// MovedFolder is the source of a bind mount that no longer leads to the folder that a service has had, because that was
+// moved or deleted. A read-only mount counts only if the path now has all files of a moved folder, or any visible file
+// in place of a deleted one.
 type MovedFolder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// Where that folder is now.
+	// Where that folder is now. Empty if it was deleted.
 	Former string `protobuf:"bytes,2,opt,name=former,proto3" json:"former,omitempty"`
-	// One of its files that path lacks, relative to both. Empty if there is none.
+	// One of its files that path lacks, relative to both. Empty if there is none, or if the folder was deleted.
 	MissingFile string `protobuf:"bytes,3,opt,name=missing_file,json=missingFile,proto3" json:"missing_file,omitempty"`
 	// The running task that still has the former folder. Empty if swarmctl has found it.
 	TaskId        string `protobuf:"bytes,4,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`

@@ -246,7 +246,7 @@ func (x *Hello) GetBuild() *Build {
 // Build describes the software that a manager runs.
 type Build struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Such as "0.12.0+ee4afd1". The receiver refuses a manager whose release is too old.
+	// Such as "0.13.0+a304f41". The receiver refuses a manager whose release is too old.
 	Version       string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

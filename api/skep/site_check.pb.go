@@ -249,7 +249,7 @@ func (x *CheckSitesResponse) GetSites() []*CheckedSite {
 	return nil
 }
 
-// CheckedSite is the leader's verdict on a site. Leaders before release 0.8.0 set only the first three fields.
+// CheckedSite is the leader's verdict on a site.
 type CheckedSite struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
@@ -1050,7 +1050,7 @@ type TaskSockets struct {
 	Work    *TaskWork `protobuf:"bytes,4,opt,name=work,proto3" json:"work,omitempty"`
 	// The IPv4 address of its container on each network, by the network's name.
 	Addresses map[string]string `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// On request: how many health checks in a row it has failed. Releases up to 0.10.0 never set it.
+	// On request: how many health checks in a row it has failed.
 	FailedChecks uint32 `protobuf:"varint,120,opt,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
 	// With failed_checks: the retries in the health check of its image, or 0 if that sets none.
 	ImageCheckRetries uint32 `protobuf:"varint,121,opt,name=image_check_retries,json=imageCheckRetries,proto3" json:"image_check_retries,omitempty"`
@@ -1275,9 +1275,9 @@ type SiteRequest struct {
 	// In a direct request: the entry point of the proxy, for the X-Forwarded headers.
 	ForwardedFrom *EntryPoint `protobuf:"bytes,5,opt,name=forwarded_from,json=forwardedFrom,proto3" json:"forwarded_from,omitempty"`
 	// The new task that the answer judges. If it is set, the request stays open after its timeout, and a later one for the
-	// same task gets the late answer. Releases up to 0.8.0 ignore it.
+	// same task gets the late answer.
 	JudgedTaskId string `protobuf:"bytes,6,opt,name=judged_task_id,json=judgedTaskId,proto3" json:"judged_task_id,omitempty"`
-	// Also request the target of a redirect to the same host. Releases up to 0.12.0 ignore it.
+	// Also request the target of a redirect to the same host.
 	FollowRedirects bool `protobuf:"varint,7,opt,name=follow_redirects,json=followRedirects,proto3" json:"follow_redirects,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1419,7 +1419,7 @@ type NodeSiteAnswers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each request, in order.
 	Answers []*SiteAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// As in the request. Release 0.6.0 never sets it.
+	// As in the request.
 	Direct        bool `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

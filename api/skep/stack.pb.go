@@ -301,7 +301,7 @@ type ListComposeImagesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those with digests, without their mounts.
 	Predecessors []*ComposePredecessor `protobuf:"bytes,1,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
-	// Also those of the project STACK-outside. Empty up to release 0.10.0.
+	// Also those of the project STACK-outside.
 	Builds        []*ComposeBuild `protobuf:"bytes,20,rep,name=builds,proto3" json:"builds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -704,8 +704,7 @@ type StackPart_Service struct {
 }
 
 type StackPart_UsesHostSettings struct {
-	// A service has host settings. A manager up to 0.8.0 refuses this part, and so does not stop a task for a version
-	// that it cannot start.
+	// Ignored. Releases up to 0.12.0 have stored it with their deploys.
 	UsesHostSettings bool `protobuf:"varint,6,opt,name=uses_host_settings,json=usesHostSettings,proto3,oneof"`
 }
 
@@ -1245,7 +1244,8 @@ type StackService struct {
 	// Set by "up -V": the image volumes start anew, and their names end in this time, such as 20261231235959.
 	Renewal string               `protobuf:"bytes,186,opt,name=renewal,proto3" json:"renewal,omitempty"`
 	Restart StackService_Restart `protobuf:"varint,260,opt,name=restart,proto3,enum=skep.v1.StackService_Restart" json:"restart,omitempty"`
-	// For a project's service with ports. The swarmctl of 0.12.0 does not send it, and a deployed port then keeps its mode.
+	// For a project's service with ports. The leader refuses a request without it. Absent in the stored deploys of
+	// release 0.12.0 and earlier.
 	PortModes     *PortModes `protobuf:"bytes,171,opt,name=port_modes,json=portModes,proto3" json:"port_modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1661,7 +1661,7 @@ type StackPlan struct {
 	Machines []*ServiceMachine `protobuf:"bytes,161,rep,name=machines,proto3" json:"machines,omitempty"`
 	// Warnings about the whole stack.
 	Warnings []string `protobuf:"bytes,162,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// The typed form of warnings, notes, caveats and backup_note. Absent up to release 0.12.0, and in swarmctl's output.
+	// The typed form of warnings, notes, caveats and backup_note. Absent in swarmctl's output.
 	Remarks []*Remark `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	// 'swarmctl up' saves the stack's data first, unless it is told not to.
 	BacksUpByDefault bool `protobuf:"varint,200,opt,name=backs_up_by_default,json=backsUpByDefault,proto3" json:"backs_up_by_default,omitempty"`
@@ -1988,7 +1988,7 @@ type ApplyStackResponse struct {
 	WaitsFor string `protobuf:"bytes,24,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
 	// With deploy: why the leader does not run it. A leader before 0.4 gives no reason.
 	Reason string `protobuf:"bytes,25,opt,name=reason,proto3" json:"reason,omitempty"`
-	// With waits_for or awaits_backup: when the leader first made this deploy wait. Absent up to release 0.10.0.
+	// With waits_for or awaits_backup: when the leader first made this deploy wait.
 	WaitingSince *timestamppb.Timestamp `protobuf:"bytes,100,opt,name=waiting_since,json=waitingSince,proto3" json:"waiting_since,omitempty"`
 	// With waits_for: the name of the service, if that describes a migration.
 	Migration     string `protobuf:"bytes,101,opt,name=migration,proto3" json:"migration,omitempty"`
@@ -2200,7 +2200,8 @@ type StackChange struct {
 	Standing []string `protobuf:"bytes,32,rep,name=standing,proto3" json:"standing,omitempty"`
 	// The job has completed with this spec, and runs again. Or the service restarts after a dependency.
 	Rerun bool `protobuf:"varint,33,opt,name=rerun,proto3" json:"rerun,omitempty"`
-	// The typed form of warnings, neutral and standing. Absent up to release 0.12.0, and in swarmctl's output.
+	// The typed form of warnings, neutral and standing. Absent in swarmctl's output, and in the stored deploys of release
+	// 0.12.0 and earlier.
 	Remarks       []*Remark `protobuf:"bytes,40,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -171,7 +171,7 @@ type PreparationsClient interface {
 	// of the stack. The client repeats the request, with the same options.record.id, until no pull is pending.
 	PullImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, PullImagesResponse], error)
 	// ListComposeImages says which images the services of a project have run under Docker Compose, on any node.
-	// A swarmctl after 0.10.0 reads only the builds, and gets the pulled images from ImageHistory.
+	// swarmctl reads the pulled images only while Docker's manager leads, which has no ImageHistory.
 	ListComposeImages(ctx context.Context, in *ListComposeImagesRequest, opts ...grpc.CallOption) (*ListComposeImagesResponse, error)
 }
 
@@ -216,7 +216,7 @@ type PreparationsServer interface {
 	// of the stack. The client repeats the request, with the same options.record.id, until no pull is pending.
 	PullImages(grpc.ClientStreamingServer[StackPart, PullImagesResponse]) error
 	// ListComposeImages says which images the services of a project have run under Docker Compose, on any node.
-	// A swarmctl after 0.10.0 reads only the builds, and gets the pulled images from ImageHistory.
+	// swarmctl reads the pulled images only while Docker's manager leads, which has no ImageHistory.
 	ListComposeImages(context.Context, *ListComposeImagesRequest) (*ListComposeImagesResponse, error)
 	mustEmbedUnimplementedPreparationsServer()
 }

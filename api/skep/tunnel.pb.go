@@ -2005,7 +2005,7 @@ func (x *NodeDial) GetPort() uint32 {
 type NodeMeasure struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TaskIds []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
-	// Measure the machine instead. A swarmd up to 0.3.0 ignores this.
+	// Measure the machine instead.
 	Machine       bool `protobuf:"varint,2,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2712,11 +2712,11 @@ type NodeCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The check had failed often enough for the engine to kill the task.
 	Killed bool `protobuf:"varint,1,opt,name=killed,proto3" json:"killed,omitempty"`
-	// If the last check has failed: what it printed, or else its exit code. Releases up to 0.6.0 set it only with killed.
+	// If the last check has failed: what it printed, or else its exit code.
 	Output string `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
-	// The kernel killed the task for lack of memory. Release 0.4.0 never sets it.
+	// The kernel killed the task for lack of memory.
 	OutOfMemory bool `protobuf:"varint,3,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`
-	// How long the container ran, if it has exited. Releases up to 0.9.0 never set it.
+	// How long the container ran, if it has exited.
 	RunTime       *durationpb.Duration `protobuf:"bytes,4,opt,name=run_time,json=runTime,proto3" json:"run_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -191,7 +191,7 @@ type UpdateBackup struct {
 	// The number of the run, and that of the stack's newest revision when the run began.
 	Run      uint64 `protobuf:"varint,3,opt,name=run,proto3" json:"run,omitempty"`
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The run has ended, and the repository has the manifest and all of the stack's data, or that of at_risk.
+	// The run has ended, and the repository has the manifest and the data that the deploy needs: see at_risk.
 	Saved bool `protobuf:"varint,5,opt,name=saved,proto3" json:"saved,omitempty"`
 	// With saved: the size of the data, and the longest pause.
 	SizeBytes     uint64  `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
@@ -206,7 +206,8 @@ type UpdateBackup struct {
 	SavedOrder *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=saved_order,json=savedOrder,proto3" json:"saved_order,omitempty"`
 	// With by_default: the deploy is that of a deploy user.
 	ByDeployUser bool `protobuf:"varint,13,opt,name=by_deploy_user,json=byDeployUser,proto3" json:"by_deploy_user,omitempty"`
-	// The services whose data a new image may convert. If there are any, the deploy needs only their data.
+	// The services whose data a new image may convert. If there are any, the deploy needs only their data and that of
+	// their dependencies. Otherwise it needs all of the stack's data.
 	AtRisk []string `protobuf:"bytes,14,rep,name=at_risk,json=atRisk,proto3" json:"at_risk,omitempty"`
 	// The services with a backup command that were down when the run began. It saves their volumes instead.
 	SavedAsFiles []string `protobuf:"bytes,15,rep,name=saved_as_files,json=savedAsFiles,proto3" json:"saved_as_files,omitempty"`

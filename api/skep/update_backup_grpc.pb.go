@@ -29,7 +29,7 @@ const (
 // UpdateBackups serves the deploys that first save their stack's data. See DeployOptions.backup.
 type UpdateBackupsClient interface {
 	// CheckUpdateBackup returns an error if the data of a stack cannot be saved as it is configured. It changes nothing.
-	// A client must call it before it sets DeployOptions.backup, which an older leader would ignore.
+	// A client calls it before it sets DeployOptions.backup.
 	CheckUpdateBackup(ctx context.Context, in *CheckUpdateBackupRequest, opts ...grpc.CallOption) (*CheckUpdateBackupResponse, error)
 }
 
@@ -58,7 +58,7 @@ func (c *updateBackupsClient) CheckUpdateBackup(ctx context.Context, in *CheckUp
 // UpdateBackups serves the deploys that first save their stack's data. See DeployOptions.backup.
 type UpdateBackupsServer interface {
 	// CheckUpdateBackup returns an error if the data of a stack cannot be saved as it is configured. It changes nothing.
-	// A client must call it before it sets DeployOptions.backup, which an older leader would ignore.
+	// A client calls it before it sets DeployOptions.backup.
 	CheckUpdateBackup(context.Context, *CheckUpdateBackupRequest) (*CheckUpdateBackupResponse, error)
 	mustEmbedUnimplementedUpdateBackupsServer()
 }
