@@ -13,6 +13,7 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
 )
@@ -25,7 +26,7 @@ const leavesMeshNote = "its ports leave the routing mesh, so that its programs s
 // SupplyPortModes makes host ports of those of a project's single services. The leader does that when it receives a
 // stack, so that all steps of a deploy decide alike. Afterwards, PortModes lists only the ports whose mode Skep chooses.
 func (r *Request) SupplyPortModes(s *store.Snapshot) error {
-	// A leader of 0.12.0 or of Docker would move the ports back, and refuse the labels to deploy users.
+	// Docker's managers would move the ports back, as would release 0.12.0, to which a swarm without the record can return.
 	awaitsUpgrade := s.Nodes.Len() > 0 && feature.RecordedRelease(s) == 0
 	reliedOn := r.meshPortsInUse(s)
 	for _, service := range r.Services {
@@ -34,6 +35,10 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 		if awaitsUpgrade || !isProjectContainer || len(spec.GetEndpoint().GetPorts()) == 0 {
 			service.PortModes = nil
 			continue
+		}
+		if service.PortModes == nil { // the ports that it has on its host would move to the routing mesh
+			return model.Errorf(model.Precondition, "this swarmctl is too old to deploy a project with ports, "+
+				"because it does not say which of them have a mode: install the swarmctl of Skep %s", version.Current)
 		}
 		old, _ := s.Services.Named(spec.Annotations.Name)
 		if err := r.supplyModesOf(s, service, old.GetSpec(), reliedOn); err != nil {
@@ -44,10 +49,7 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 }
 
 func (r *Request) supplyModesOf(s *store.Snapshot, service *skep.StackService, old *api.ServiceSpec, reliedOn map[PortID]*api.PortConfig) error {
-	spec, isOldClient := service.Spec, service.PortModes == nil
-	if isOldClient {
-		service.PortModes = keepDeployedModes(old, spec)
-	}
+	spec := service.Spec
 	if MeshCause(spec) != "" {
 		return nil
 	}
@@ -56,9 +58,6 @@ func (r *Request) supplyModesOf(s *store.Snapshot, service *skep.StackService, o
 		return err
 	}
 	namesIngress := len(state.PortsIn(api.PortConfig_INGRESS, spec)) > 0 && !slices.ContainsFunc(unnamed, isInMesh)
-	if isOldClient {
-		namesIngress = namesIngress && state.NamesIngress(old)
-	}
 	if namesIngress {
 		spec.Annotations.Labels[state.NamesIngressLabel] = "true"
 	}
@@ -128,28 +127,6 @@ func (r *Request) meshPortsInUse(s *store.Snapshot) map[PortID]*api.PortConfig {
 		specs = append(specs, svc.Spec)
 	}
 	return PortsByID(api.PortConfig_INGRESS, specs...)
-}
-
-// keepDeployedModes stands in for the fact that the swarmctl of 0.12.0 does not send. A new port counts as having no mode.
-func keepDeployedModes(old, spec *api.ServiceSpec) *skep.PortModes {
-	modes := &skep.PortModes{}
-	onHost, inMesh := PortsByID(api.PortConfig_HOST, old), PortsByID(api.PortConfig_INGRESS, old)
-	for _, p := range spec.Endpoint.Ports {
-		deployed := onHost[IDOf(p)]
-		mayNameHost := p.PublishMode == api.PortConfig_HOST && !state.HasHostSettings(spec.Task)
-		if mayNameHost || inMesh[IDOf(p)] != nil {
-			continue
-		}
-		if deployed != nil && !state.DefaultPortsOf(old.Task).Has(entryOf(deployed)) {
-			p.PublishMode = api.PortConfig_HOST
-			continue
-		}
-		modes.Unset = append(modes.Unset, entryOf(p))
-		if deployed != nil && state.DefaultPortsOf(old.Task).IsIPv4Only(entryOf(deployed)) {
-			modes.Ipv4Only = append(modes.Ipv4Only, entryOf(p))
-		}
-	}
-	return modes
 }
 
 func isInMesh(p *api.PortConfig) bool { return p.PublishMode == api.PortConfig_INGRESS }
