@@ -11,8 +11,7 @@ import (
 // digest therefore starts with a tag that identifies the build, and is compared only with digests
 // that have the same tag.
 const (
-	// taggedDigest is the first byte of a tag. Managers older than 0.2.0 send an untagged
-	// store.Digest, which starts with 1, and ignore digests that start with another byte.
+	// taggedDigest is the first byte of a tag.
 	taggedDigest = 0x80
 	tagSize      = 16
 )

@@ -19,15 +19,11 @@ import (
 	"skep/internal/stack/nightly"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/sys/version"
 	"skep/internal/userport/guard"
 	"skep/internal/volumes/inventory"
 	"skep/internal/workload/converge"
 	"skep/store"
 )
-
-// nodeImagesSince is the first release with the NodeImages service.
-const nodeImagesSince version.Release = 13
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
 func (m *Manager) newStacks(
@@ -70,7 +66,8 @@ func (m *Manager) newStacks(
 	})
 	names := &reservednames.Keeper{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
 	return &stack.Server{
-		Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names, ShipsTags: m.shipsTags,
+		Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names,
+		ShipsTags: func() bool { return !m.Mixed() },
 		AutoUpdates: func(s *store.Snapshot, name string) *skep.AutoUpdateStatus {
 			return nightly.Status(s, name, m.cfg.Now())
 		},
@@ -85,9 +82,6 @@ func (m *Manager) newAutoUpdates() *nightly.Runner {
 		LookUp: registries.LookUp, VersionOf: registries.Logins.ImageVersion, Start: m.services.stacks.Leader.StartUpdate,
 	}
 }
-
-// shipsTags waits for all managers, because a client reads a node's image through the one that it is connected to.
-func (m *Manager) shipsTags() bool { return !m.Mixed() && m.Release() >= nodeImagesSince }
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {
 	return converge.Reader{

@@ -35,12 +35,8 @@ func (h *check) checkVersions() {
 
 // workerVersion returns the version of the swarmd of m, or "" if it has none or that is unknown.
 func workerVersion(m pair.Machine) string {
-	version := m.Swarmd.GetDescription().GetEngine().GetEngineVersion()
-	switch {
-	case model.HasRuntime(m.Swarmd, model.RuntimeContainer): // the version is Docker's
+	if model.HasRuntime(m.Swarmd, model.RuntimeContainer) { // the version is Docker's
 		return ""
-	case version == "" && m.Paired() && !pair.WantsEngine(m.Swarmd):
-		return "0.4.0 or earlier"
 	}
-	return version
+	return m.Swarmd.GetDescription().GetEngine().GetEngineVersion()
 }

@@ -27,7 +27,7 @@ func TestVersionsOfWorkersCount(t *testing.T) {
 	w.editNode("b", func(n *api.Node) { n.Description.Engine = &api.EngineDescription{EngineVersion: "29.7.2"} })
 	w.pair("ad", "a", pair.Record{})
 	for version, want := range map[string]string{
-		"":       "0.13.0 on m1, 0.4.0 or earlier on a",
+		"":       "",
 		"0.1.0":  "0.1.0 on a, 0.13.0 on m1",
 		"0.11.0": "0.11.0 on a, 0.13.0 on m1",
 		"0.13.0": "",

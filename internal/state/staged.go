@@ -4,14 +4,11 @@ import "skep/api"
 
 // A stop-first update stages a replacement: the new task has desired state READY, so its node prepares it
 // while the old task still runs.
-//
-// Managers up to 0.3.0 would take the two for a start-first handover and start the new task beside the old
-// one. So the old task also stores a move that has expired. Those managers cancel the move, which removes
-// the staged task, and then update the slot in their own way. [Moving] ignores that move.
 
 const (
 	outgoingStopFirst = "stop-first"
-	expiredMove       = "1970-01-01T00:00:00Z staged"
+	// expiredMove is the move that releases up to 0.13.0 have stored on the old task. [Moving] ignores it.
+	expiredMove = "1970-01-01T00:00:00Z staged"
 )
 
 // StagedFor returns the ID of the task that was running when t was staged to replace it, or "".
@@ -22,9 +19,6 @@ func Stage(old, next *api.Task) {
 	next.DesiredState = api.TaskState_READY
 	setLabel(next, StagedForLabel, old.GetId())
 	setLabel(old, OutgoingLabel, outgoingStopFirst)
-	if !Moving(old) {
-		setLabel(old, MoveLabel, expiredMove)
-	}
 }
 
 // StopsFirst reports whether t has a staged replacement, or had one when it was stopped.

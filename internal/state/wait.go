@@ -11,7 +11,7 @@ import (
 // DefaultStartPeriod is how long a project's task may take to become healthy, or to listen, unless its files say otherwise.
 const DefaultStartPeriod = 5 * time.Minute
 
-// AwaitingPort begins the status message of a task that waits [ForPort]. Release 0.6.0 recognizes such a task by it.
+// AwaitingPort begins the status message of a task that waits [ForPort]. Release 0.6.0 has stored nothing else about the wait.
 const AwaitingPort = "waiting for it to listen on "
 
 // Awaited is what keeps a project's task STARTING.

@@ -28,7 +28,7 @@ func (p *planner) worthKeeping(t *api.Task) bool { return p.serving(t) || p.mayK
 // stage creates next as the staged replacement of old.
 func (p *planner) stage(old, next *api.Task) {
 	old = model.Shallow(old)
-	state.SetReplaces(next, "") // an older leader would start it
+	state.SetReplaces(next, "") // that label is for a replacement that starts first
 	state.Stage(old, next)
 	p.out.Update(old)
 	p.out.Create(next)

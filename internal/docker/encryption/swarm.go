@@ -81,7 +81,8 @@ type Swarm struct {
 
 	byNodeID map[string]*Machine
 	setting  state.Encryption
-	// inTakeover is set while the swarm has a manager of Docker, and upgrading while it may have one of 0.12.0.
+	// inTakeover is set while the swarm has a manager of Docker, and upgrading until it has recorded a release.
+	// Before that, its managers can return to 0.12.0, which has no tunnels.
 	inTakeover, upgrading bool
 	// changedOver is set unless a pair waits for an upgrade or for its probes.
 	changedOver bool

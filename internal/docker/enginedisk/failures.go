@@ -6,7 +6,7 @@ import (
 	"skep/api/skep"
 )
 
-// failureOf returns why a prune has left unused images, or "". Release 0.12.0 warns if its engine lets it remove none.
+// failureOf returns why a prune has left unused images, or "".
 func failureOf(result *skep.NodePrune) string {
 	if result.GetError() != "" {
 		return result.GetError()
@@ -15,9 +15,6 @@ func failureOf(result *skep.NodePrune) string {
 		if image.GetError() != "" {
 			return fmt.Sprintf("remove %s: %s", image.GetName(), image.GetError())
 		}
-	}
-	if warnings := result.GetWarnings(); len(warnings) > 0 {
-		return warnings[0]
 	}
 	return ""
 }

@@ -219,8 +219,7 @@ func (s serviceBuilder) endpoint() *swarm.EndpointSpec {
 		})
 	}
 	if s.extras.process == nil { // a process gets the first port in the file as its PORT
-		// The leader decides the stored order. A 0.3.0 leader takes this one, which orders ties as the
-		// docker CLI does up to version 28, and would replace the tasks if it changed.
+		// The leader decides the stored order. This one orders ties as the docker CLI does up to version 28.
 		slices.SortFunc(out.Ports, func(x, y swarm.PortConfig) int { return cmp.Compare(x.PublishedPort, y.PublishedPort) })
 	}
 	return out

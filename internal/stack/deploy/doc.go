@@ -8,8 +8,7 @@
 //
 // The leader runs it and stores its record. Where the leader cannot, swarmctl runs it and keeps the record in memory.
 // The record has everything that decides the outcome. Memory holds only observations and clocks, so a new leader may wait
-// longer, but reaches the same outcome. A leader of an earlier release can continue the record too, but does not
-// pause its timeout.
+// longer, but reaches the same outcome.
 //
 // # One step
 //

@@ -76,7 +76,7 @@ func (r *Runner) Run(ctx context.Context) error {
 // Step does what is due. It starts at most one update, and does not wait for it.
 func (r *Runner) Step(ctx context.Context) error {
 	s := r.Store.Read()
-	if feature.RecordedRelease(s) == 0 { // a manager of 0.12.0 or of Docker would not continue an update
+	if feature.RecordedRelease(s) == 0 { // the swarm can still return to managers that would not continue an update
 		return nil
 	}
 	for _, stack := range stacksOf(s) {

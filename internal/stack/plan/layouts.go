@@ -67,7 +67,7 @@ func (s *Planner) CreateFolders(ctx context.Context, r *apply.Request, p *Predic
 			})
 		}
 		report, err := s.AskNode(ctx, id, request)
-		reason := "its swarmd is of release 0.4.0 or has logged an error"
+		reason := "its swarmd has logged an error"
 		if err != nil {
 			reason = err.Error()
 		}

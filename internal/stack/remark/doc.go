@@ -2,5 +2,5 @@
 //
 // Code decides by a remark's [Code], [Subject] and [Severity], and never by its words. Only this package reads and
 // writes the remarks of a StackPlan or a StackChange. It keeps their documented lists of strings in step, which scripts
-// and the swarmctl of release 0.12.0 read. The strings of a 0.12.0 leader become remarks without a code.
+// read.
 package remark

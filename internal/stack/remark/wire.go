@@ -8,7 +8,8 @@ import (
 	"skep/api/skep"
 )
 
-// Of returns the remarks about the object of a change.
+// Of returns the remarks about the object of a change. A deploy that release 0.12.0 or earlier has stored has only the
+// strings, which become remarks without a code.
 func Of(c *skep.StackChange) []Remark {
 	subject := Subject{Kind: c.GetKind(), Name: c.GetName()}
 	if len(c.GetRemarks()) > 0 {
@@ -84,19 +85,7 @@ func AddOnce(c *skep.StackChange, r Remark) {
 
 // OfStack returns the remarks about a plan's stack as a whole.
 func OfStack(p *skep.StackPlan) []Remark {
-	subject := Subject{Kind: "stack", Name: p.GetStack()}
-	if len(p.GetRemarks()) > 0 {
-		return decode(subject, p.Remarks)
-	}
-	remarks := slices.Concat(
-		Remark{Subject: subject}.Each(p.GetWarnings()),
-		Remark{Subject: subject, Severity: Note}.Each(p.GetNotes()),
-		Remark{Subject: subject, Severity: Caveat}.Each(p.GetCaveats()),
-	)
-	if p.GetBackupNote() != "" {
-		remarks = append(remarks, Remark{Code: LastBackup, Subject: subject, Severity: Note, Text: p.BackupNote})
-	}
-	return remarks
+	return decode(Subject{Kind: "stack", Name: p.GetStack()}, p.GetRemarks())
 }
 
 // AddToStack appends a remark to those about a plan's stack, and to the documented field for it.

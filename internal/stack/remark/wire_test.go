@@ -9,8 +9,8 @@ import (
 	"skep/api/skep"
 )
 
-// previous is a plan as release 0.12.0 sends and reads it.
-func previous() *skep.StackPlan {
+// documented is a plan as scripts read it.
+func documented() *skep.StackPlan {
 	return &skep.StackPlan{
 		Stack: "shop", Warnings: []string{"it stays; move it"}, Notes: []string{"it runs on a"}, Caveats: []string{"no proxy serves it"},
 		BackupNote: "it has no backup; make one",
@@ -33,18 +33,21 @@ func TestRemarksFillTheDocumentedFields(t *testing.T) {
 	AddToStack(p, Remark{Code: Machine, Severity: Note, Text: "it runs on a"})
 	AddToStack(p, Remark{Code: NoProxy, Severity: Caveat, Text: "no proxy serves it"})
 	AddToStack(p, Remark{Code: LastBackup, Severity: Note, Text: "it has no backup", Next: "make one"})
-	if got := Documented(p); !proto.Equal(got, previous()) {
-		t.Errorf("got %v, want %v", got, previous())
+	if got := Documented(p); !proto.Equal(got, documented()) {
+		t.Errorf("got %v, want %v", got, documented())
 	}
 	if got := Of(c)[1]; got != orphan {
 		t.Errorf("got %+v, want %+v", got, orphan)
 	}
+	stays := Remark{Code: Machine, Subject: Subject{Kind: "stack", Name: "shop"}, Text: "it stays", Next: "move it"}
+	if got := OfStack(p)[0]; got != stays {
+		t.Errorf("got %+v, want %+v", got, stays)
+	}
 }
 
-func TestStringsOfThePreviousLeaderStayAsTheyAre(t *testing.T) {
+func TestStringsOfAStoredChangeStayAsTheyAre(t *testing.T) {
 	t.Parallel()
-	p, web := previous(), Service("shop_web")
-	c := p.Changes[0]
+	c, web := documented().Changes[0], Service("shop_web")
 	AddNotes(c, JobRun, "the job runs")
 	want := []Remark{
 		{Subject: web, Text: "it loses a port"},
@@ -53,18 +56,6 @@ func TestStringsOfThePreviousLeaderStayAsTheyAre(t *testing.T) {
 		{Subject: web, Code: JobRun, Severity: Note, Text: "the job runs"},
 	}
 	if got := Of(c); !slices.Equal(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-	AddToStack(p, Remark{Code: JobRun, Severity: Caveat, Text: "the job does not run"})
-	shop := Subject{Kind: "stack", Name: "shop"}
-	want = []Remark{
-		{Subject: shop, Text: "it stays; move it"},
-		{Subject: shop, Severity: Note, Text: "it runs on a"},
-		{Subject: shop, Severity: Caveat, Text: "no proxy serves it"},
-		{Subject: shop, Code: LastBackup, Severity: Note, Text: "it has no backup; make one"},
-		{Subject: shop, Code: JobRun, Severity: Caveat, Text: "the job does not run"},
-	}
-	if got := OfStack(p); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

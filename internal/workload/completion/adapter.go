@@ -10,8 +10,8 @@ import (
 	"skep/model"
 )
 
-// This file translates between the record and the signals of Skep 0.5.0. There, a run is rolled back if one of its
-// tasks has another spec than the job, and the job has returned from every run above its iteration.
+// This file derives a record that is missing or stale. Without a record, a run is rolled back if one of its tasks has
+// another spec than the job, and the job has returned from every run above its iteration.
 
 // stale reports whether a job has changed since its record was written. Comparing the digests also detects a release
 // that encodes specs differently, whose digests would match no spec.
@@ -46,7 +46,8 @@ func derive(job *api.Service, tasks runTasks) Record {
 	return r
 }
 
-// signalRollback makes the spec of a job differ from that of its abandoned run, if it does not yet.
+// signalRollback makes the spec of a job differ from that of its abandoned run, if it does not yet, so that
+// derive recognizes the rollback.
 func signalRollback(job *api.Service, tasks runTasks) {
 	if showsRollback(job, tasks) {
 		return

@@ -267,7 +267,7 @@ func TestRollbackToMoreCompletions(t *testing.T) {
 	}
 }
 
-func TestRollbackForcesAnUpdateOnlyForAnOlderLeader(t *testing.T) {
+func TestRollbackForcesAnUpdateOnlyIfTheTasksDoNotShowIt(t *testing.T) {
 	t.Parallel()
 	for steps, want := range map[string]uint64{
 		"deploy b, start, undo a":         0,
