@@ -22,7 +22,8 @@ import (
 
 // This file finds the ports of the engine's tasks.
 
-// subscribe asks for the events since now, because an engine answers before it subscribes.
+// subscribe returns the engine's events from now on. The engine answers the request before its subscription is active,
+// so Since makes the engine replay the events in that gap.
 func (p *process) subscribe(ctx context.Context) client.EventsResult {
 	return p.engine.Docker(ctx).Events(ctx, client.EventsListOptions{
 		Since:   strconv.FormatInt(time.Now().Unix(), 10),

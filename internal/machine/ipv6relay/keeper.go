@@ -74,7 +74,8 @@ func (k *Keeper) run(ctx context.Context) {
 	}
 }
 
-// keep starts a relay unless the right one runs, and returns the problem that it reports.
+// keep starts a relay, unless one already runs for this version, engine socket and network namespace. It returns the
+// problem that the running relay has written to its file.
 func (k *Keeper) keep() (problem string, _ error) {
 	k.children = slices.DeleteFunc(k.children, func(pid int) bool {
 		reaped, _ := syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // -1 if it is gone already
@@ -84,14 +85,14 @@ func (k *Keeper) keep() (problem string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	purpose := fmt.Sprintf("%s %q %s", version.String(), k.Socket, network)
+	identity := fmt.Sprintf("%s %q %s", version.String(), k.Socket, network)
 	content, isHeld := readLocked(k.File)
 	running, problem, _ := strings.Cut(content, "\n")
 	isOwnChild := len(k.children) > 0 // its file is empty if the disk was full
-	if isHeld && (running == purpose || isOwnChild) {
+	if isHeld && (running == identity || isOwnChild) {
 		return problem, nil
 	}
-	return "", k.start(purpose)
+	return "", k.start(identity)
 }
 
 // readLocked returns the content of the relay's file, if a relay holds it.
@@ -108,8 +109,8 @@ func readLocked(path string) (_ string, isHeld bool) {
 	return string(content), true
 }
 
-// start gives a new relay a new file. The lock on it passes to the relay.
-func (k *Keeper) start(purpose string) error {
+// start starts a relay with a new file, whose first line is identity. The relay inherits the lock on the file.
+func (k *Keeper) start(identity string) error {
 	path, err := filepath.Abs(k.File)
 	if err != nil {
 		return err
@@ -125,7 +126,7 @@ func (k *Keeper) start(purpose string) error {
 	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return fmt.Errorf("lock %s: %w", file.Name(), err)
 	}
-	_, _ = file.WriteString(purpose + "\n") // the relay must also start on a full disk
+	_, _ = file.WriteString(identity + "\n") // the relay must also start on a full disk
 	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}

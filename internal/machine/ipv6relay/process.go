@@ -127,7 +127,8 @@ func (p *process) handle(ctx context.Context, event events.Message) error {
 	return p.inspect(ctx, event.Actor.ID)
 }
 
-// sync returns how long the relay can rest.
+// sync updates the server's targets and the nftables table from the tasks. It returns the delay until the next sync is
+// due.
 func (p *process) sync(ctx context.Context, now time.Time) (time.Duration, error) {
 	wait, problems := idleInterval, []error{}
 	for id, t := range p.tasks {
@@ -179,10 +180,10 @@ func (f *ownFile) report(problem error) {
 	if text == f.reported {
 		return
 	}
-	const maxPurposeLen = 4096
-	content, _ := io.ReadAll(io.NewSectionReader(f, 0, maxPurposeLen)) // without the line, the next swarmd replaces this relay
-	purpose, _, _ := strings.Cut(string(content), "\n")
-	if n, err := f.WriteAt([]byte(purpose+"\n"+text), 0); err == nil {
+	const maxIdentityLen = 4096
+	content, _ := io.ReadAll(io.NewSectionReader(f, 0, maxIdentityLen)) // without the line, the next swarmd replaces this relay
+	identity, _, _ := strings.Cut(string(content), "\n")
+	if n, err := f.WriteAt([]byte(identity+"\n"+text), 0); err == nil {
 		_ = f.Truncate(int64(n)) // at worst, the end of an older problem remains
 		f.reported = text
 	}

@@ -16,7 +16,7 @@ const (
 	relayed
 )
 
-// treatmentOf is the table of this package. The first row that matches decides.
+// treatmentOf decides whether the IPv6 visitors of a port are relayed, refused or left to the engine.
 func treatmentOf(t *task, p port, canRelay bool) treatment {
 	canRelay = canRelay && p.mayBeRelayed() && t.problem == nil
 	switch listens := t.listeners[p.target]; {
@@ -44,7 +44,8 @@ type rules struct {
 	refused []entrance
 }
 
-// rulesOf lets a container that runs decide for a port that its successor also names.
+// rulesOf returns the treatment of all ports of the tasks. If a running container and its created replacement have the
+// same port, the running container decides.
 func rulesOf(tasks map[string]*task, canRelay bool) rules {
 	r := rules{relayed: map[netip.AddrPort]target{}}
 	treatments := map[entrance]treatment{}
@@ -97,7 +98,7 @@ func (r rules) script(relayPort uint16, bridges []string) string {
 // afterNAT is the priority of the chain. Destination NAT has -100.
 const afterNAT = -90
 
-// refusal spares the TCP connections that exist.
+// refusal returns the nft statement that rejects a visitor. Established TCP connections are not affected.
 func refusal(protocol string) string {
 	if protocol == tcp {
 		return "tcp flags & (syn | ack) == syn reject with tcp reset"
@@ -105,7 +106,7 @@ func refusal(protocol string) string {
 	return "reject"
 }
 
-// rulesFor returns one rule for the entrances with the same protocol and address, sorted.
+// rulesFor returns sorted nft rules, one for each group of entrances with the same protocol and address.
 func rulesFor(entrances []entrance, action func(protocol string) string) (lines []string) {
 	type group struct {
 		protocol string

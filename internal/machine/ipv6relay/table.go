@@ -22,7 +22,7 @@ const (
 
 // table is the relay's nftables table in this network namespace.
 type table struct {
-	// script was last asked for, and problem says why the kernel has refused it.
+	// script is the last script passed to set, and problem says why the kernel has refused that script.
 	script  string
 	problem error
 	// identity is the result of tableIdentity after the last load.

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// startPatience is how long the ports of a container are refused before it has started. An update creates the new
-	// container while the old one still stops.
+	// startPatience is the longest time for which the ports of a created container are refused while the container has
+	// not started. An update creates the new container while the old container is still stopping.
 	startPatience = 10 * time.Minute
-	// A task's sockets are read at these intervals, or after a tenth of its age if that is in between.
+	// The interval at which a task's sockets are read is a tenth of the task's age, within these limits.
 	minLookInterval, maxLookInterval = 100 * time.Millisecond, 30 * time.Second
 
 	tcp = "tcp"
@@ -29,7 +29,8 @@ type entrance struct {
 type port struct {
 	entrance
 	target uint16
-	// isDefault is set for one of state.DefaultPorts, and isIPv4Only if that is closed to IPv6.
+	// isDefault is set if the port is one of state.DefaultPorts. isIPv4Only is set for a default port that is closed to
+	// IPv6.
 	isDefault, isIPv4Only bool
 }
 
@@ -65,7 +66,7 @@ type task struct {
 
 func (t *task) isAbandoned(now time.Time) bool { return !t.runs && now.Sub(t.since) > startPatience }
 
-// doubt has the sockets read again, because the task has refused a visitor.
+// doubt makes watchListeners read the task's sockets again soon. It is called when the task has refused a visitor.
 func (t *task) doubt(now time.Time) { t.since, t.isRouted = now, false }
 
 // watchListeners reads the task's sockets if that is due, and returns the time until it is due again. No event says when

@@ -100,7 +100,7 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 	return ""
 }
 
-// leftFor names the node for which the slot has left c, according to its mark.
+// leftFor returns the hostname of the node to which the slot has gone, according to the mark on the copy c.
 func (x *Index) leftFor(c Copy) string {
 	return markOf(x.Volume(c.NodeID(), c.volume()), c.Claim).GetLeftFor()
 }

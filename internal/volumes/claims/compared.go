@@ -10,12 +10,12 @@ import (
 	"skep/store/collection"
 )
 
-// A restored swarm has forgotten the moves and restores since its backup. The marks usually lead it to the current
-// copy, but not if that node is silent or lost, and a job leaves none. Only the repository then shows that the data
-// went on elsewhere.
+// A restored swarm has forgotten the moves and restores since its state was saved. The marks usually identify the
+// current copy, but the node with that copy may be silent or lost, and jobs write no marks. Then the only evidence of a
+// newer copy is a later snapshot from another node in the backup repository.
 
-// Uncompared reports whether the data of c may be an earlier copy of what the repository has under its identity. It
-// must not be saved before [Index.Compared] has seen the snapshots.
+// Uncompared reports whether the backup repository may have snapshots of a newer copy of the data of c. Backups must
+// skip c until [Index.Compared] has checked those snapshots.
 func Uncompared(c *skep.VolumeClaim) bool { return c.GetLastKnown() != nil }
 
 // swarmWasRestored reports whether the swarm has been restored since it began to make backups.
@@ -29,9 +29,11 @@ func lastKnown(c *skep.VolumeClaim) *skep.DataSighting {
 	return cmp.Or(c.LastKnown, &skep.DataSighting{Hostname: c.Hostname, Generation: generation(c)})
 }
 
-// Compared gives an identity of its own to each volume whose data another node has saved since it was last known to be
-// current. Its snapshots would otherwise push out the later ones, and become the default restore. If there are
-// many, the next call continues.
+// Compared returns the writes that end the [Uncompared] state of the claims, given the snapshots in the repository.
+//
+// For example, a database moved from node A to B and was backed up there, and the swarm was then restored to a state
+// from before the move. A's old copy gets a new identity. Otherwise its snapshots would push out B's, and become the
+// default restore. One call returns about maxWrites writes at most, and the next call continues.
 func (x *Index) Compared(s *store.Snapshot, snapshots []*skep.BackupSnapshot) Writes {
 	var w Writes
 	for _, d := range x.Data(s) {
@@ -58,7 +60,7 @@ func (x *Index) Compared(s *store.Snapshot, snapshots []*skep.BackupSnapshot) Wr
 }
 
 func (d *Data) wentOnElsewhere(snapshots []*skep.BackupSnapshot) bool {
-	// Of the slots that share a volume, the one that came to it last knows the most.
+	// If several slots share the volume, use the sighting with the highest generation.
 	var known *skep.DataSighting
 	for _, c := range d.Copies {
 		switch sighting := c.Claim.LastKnown; {

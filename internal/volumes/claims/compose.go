@@ -37,11 +37,12 @@ const (
 	ComposeStopped
 	// ComposeDuplicates is a container that runs the task's service a second time, without its data.
 	ComposeDuplicates
-	// ComposeRuns would be ComposeDuplicates if the node had seen a task of the service run too.
+	// ComposeRuns is a container that runs the task's service without the task's data, on a node that has not reported
+	// the container as a duplicate of a task.
 	ComposeRuns
-	// ComposeNamesake is a container with the key of the task's service in a project of another name. It has exactly the
-	// task's data, or shares a folder inside that project's own, as when the same files run with another -p. Two services with
-	// data of their own may share another folder, such as a media library.
+	// ComposeNamesake is a container with the same Compose service name in a project of another name, as when the same
+	// files run with another -p. The container writes either to exactly the task's folders, or to one of the task's
+	// folders inside the other project's directory. Sharing any other folder, such as a media library, does not count.
 	ComposeNamesake
 	// ComposeStoppedNamesake would be ComposeNamesake if it were started.
 	ComposeStoppedNamesake
@@ -100,7 +101,7 @@ func (x *Index) UnderCompose(s *store.Snapshot, n *api.Node, t *api.Task) []Comp
 	}
 	addDuplicates := func(kind ComposeKind, containers []*skep.ComposeContainer) {
 		for _, c := range containers {
-			// What stays outside may have its own service with the same key, such as a cache.
+			// The project with OutsideSuffix may have a separate service of the same name, such as a cache.
 			if c.Project == StackOf(svc) && IsSameService(svc, c.Project, c.Service) {
 				add(kind, c.Name, c.Project, "")
 			}
@@ -145,7 +146,7 @@ func folderOfNamesake(svc *api.Service, written []string, c *skep.ComposeContain
 	return ""
 }
 
-// HasKey reports whether svc has a key in the files of its stack.
+// HasKey reports whether svc is the service that its Compose files list under the given key, as "shop_db" is for "db".
 func HasKey(svc *api.Service, key string) bool {
 	return store.NameOf(svc) == swarmname.OfService(StackOf(svc), key)
 }
@@ -163,7 +164,8 @@ func commonData(svc *api.Service, written []string, c *skep.ComposeContainer) st
 	return ""
 }
 
-// IsSameService reports whether svc has a key in its stack, and a Compose project is that stack or holds what stays outside it.
+// IsSameService reports whether the given Compose project and service key refer to svc. The project must have the name
+// of the stack of svc, with or without [OutsideSuffix].
 func IsSameService(svc *api.Service, project, key string) bool {
 	stack := StackOf(svc)
 	isRelated := stack != "" && (project == stack || project == stack+OutsideSuffix)

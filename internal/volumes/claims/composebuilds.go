@@ -17,7 +17,8 @@ func (x *Index) ComposeBuilds(s *store.Snapshot, stack string) (builds []*skep.C
 			if p.Build == nil || p.Project != stack && p.Project != stack+OutsideSuffix {
 				continue
 			}
-			// The node knows only its own tasks. On another one, a newer image may have converted the data.
+			// A node knows only its own tasks. If the service has a claim on another node, a newer image may have run
+			// there and converted the data. The node's TaskImage is then unreliable, as it is after a failed report.
 			hasDataElsewhere := slices.ContainsFunc(x.all(), func(c *skep.VolumeClaim) bool {
 				return c.Service == swarmname.OfService(stack, p.Service) && c.NodeId != n.GetId()
 			})

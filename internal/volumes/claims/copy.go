@@ -102,8 +102,9 @@ func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
 	return c.VolumeId != "" && v.GetRecord().GetId() != c.VolumeId
 }
 
-// twin returns another machine whose volume has the same mark as that of c, as after cloning a disk, or if the
-// copies have diverged: see [Index.diverges]. Once a task has used c in doubt, a later mark shows that too.
+// twin returns another machine whose copy may be the current one just as well as c, or nil. The mark on that machine has
+// the same generation as c, as after a disk was cloned or in the case of [Index.diverges]. A higher generation also
+// counts if a task has used c while the claim was in doubt, because each copy may then have writes that the other lacks.
 func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 	for _, n := range x.ReportingNodes(s) {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
@@ -122,7 +123,8 @@ func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 	return nil
 }
 
-// Gone reports whether the node of c has reported that it no longer has that volume.
+// Gone reports whether the node of c has reported that the volume was deleted or created again. A folder counts as gone
+// only if a move has superseded the folder and the node no longer finds it.
 func (x *Index) Gone(c Copy) bool {
 	report := x.Inventory(c.NodeID()).GetReport()
 	if report == nil {
@@ -144,7 +146,8 @@ func (x *Index) OutOfReach(s *store.Snapshot, record *skep.VolumeClaim) bool {
 	return c.State == Lost || model.NodeLost(c.Node) || x.Gone(c)
 }
 
-// Marked reports whether the node of c has reported its volume or folder with the record that a restored swarm would need.
+// Marked reports whether the node of c has reported the volume ID and the mark from which a restored swarm could rebuild
+// c. A folder needs no ID, and a job needs no mark.
 func (x *Index) Marked(c *skep.VolumeClaim) bool {
 	v := x.Volume(c.NodeId, c.Volume)
 	if !isBind(c.Source) && (c.VolumeId == "" || c.VolumeId != v.GetRecord().GetId()) {
@@ -182,10 +185,12 @@ func (c Copy) check() skep.VolumeClaim_Check {
 	return c.State.rule().check
 }
 
-// FromBackup reports whether c comes from the backup of a restored swarm, so that any node may have a later copy.
+// FromBackup reports whether c is in doubt because the swarm's state was restored, so that any node may have a newer
+// copy. It says nothing about restores of the data.
 func FromBackup(c *skep.VolumeClaim) bool { return c.GetDoubt() == skep.VolumeClaim_RESTORED }
 
-// InDoubt reports whether c comes from a backup or from a mark, so that the rest of the swarm may not agree with it.
+// InDoubt reports whether c comes from a restored swarm state or was rebuilt from a mark. A later mark can replace such
+// a claim.
 func InDoubt(c *skep.VolumeClaim) bool { return FromBackup(c) || c.GetRecovered() }
 
 // InUse reports whether a task uses a claim that comes from [List].

@@ -17,8 +17,9 @@ func Excluded(svc *api.Service, m *api.Mount) bool {
 	return slices.Contains(names, m.GetSource()) || slices.Contains(names, ExclusionName(svc, m))
 }
 
-// ExclusionName returns the name that a mount has in a stack's file, or the target of a volume that has none.
-// If that is the source of another mount, it returns the source of m, so that one name never excludes two mounts.
+// ExclusionName returns the name under which a user excludes m from backups: the name in the stack's file, or the target
+// of an unnamed volume. If that name is also the source of a mount, the result is the source of m, so that one name
+// never excludes two mounts.
 func ExclusionName(svc *api.Service, m *api.Mount) string {
 	if m.GetType() == api.Mount_BIND {
 		return path.Clean(m.GetSource())

@@ -52,8 +52,8 @@ func TemporaryFoldersOf(t *api.Task) (folders []string) {
 	return folders
 }
 
-// FoldersOn returns the folders of all tasks on n, sorted. Those that have ended count, because a stopped service or a
-// job has no others.
+// FoldersOn returns the folders of all tasks on n, sorted. Ended tasks count, because a stopped service or a job has no
+// other tasks.
 func FoldersOn(s *store.Snapshot, n *api.Node) []string {
 	var folders []string
 	for t := range s.TasksOn(n.GetId()) {

@@ -11,7 +11,10 @@ import (
 //	                   anonymous volume   read-only volume   writable volume or folder
 //	CanWriteData       yes                no                 yes
 //	WritesLastingData  no                 no                 yes
-//	Possible           no                 yes                yes, unless it is on other storage
+//	MayHaveLocalData   no                 yes                yes
+//
+// MayHaveLocalData is false for any volume on other storage. It is true for a writable system path, which a label can
+// turn into data.
 
 // CanWriteData reports whether a task of svc with this spec can change data, even if that ends with its container.
 // svc may be nil, as in [KindOf].
@@ -40,7 +43,8 @@ func FirstTask(svc *api.Service) *api.Task {
 	return &api.Task{ServiceId: svc.GetId(), Slot: 1, Spec: svc.GetSpec().GetTask()}
 }
 
-// Possible reports whether a task with this spec can have local data, which it may only read. It is cheaper than [Mounts].
+// Possible reports whether a task with this spec can have local data, even in a read-only volume.
+// It is cheaper than [Mounts].
 func Possible(spec *api.TaskSpec) bool {
 	return slices.ContainsFunc(spec.GetContainer().GetMounts(), func(m *api.Mount) bool {
 		kind := KindOf(nil, m) // a label can make a system path a folder

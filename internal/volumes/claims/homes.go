@@ -14,14 +14,19 @@ import (
 // Home is the place of some of a task's data.
 type Home struct {
 	Copy
-	// Found means that the node has reported the volume, and no slot has claimed it. The claim is then made up.
+	// Found means that the node has reported the volume, and no slot has claimed it. Claim is then synthetic, and not
+	// stored.
 	Found bool
-	// Held means that the task does not start without this data.
+	// Held means that the task waits for this data, rather than starting without it. [Index.Homes] lists the reasons.
 	Held bool
 }
 
-// Homes returns the places of the data of t. The first one decides: the claims of its own slot come before those
-// of held services, other services and jobs, and the volumes without a claim come last.
+// Homes returns the places of the data of t. The first home decides the node. The claims of the task's own slot come
+// first, then the claims of other slots (those with Held first), then those of jobs, and last the unclaimed volumes.
+//
+// The task waits for a home if its service [WaitsForData], or if a move or a restore requires it (heldByMove,
+// heldForRestore). Unless the service has chosen leave-behind by its own label, the task also waits for an [Outdated] or
+// [Ambiguous] copy. So does a task without a claim of its own that follows a service which waits for its data.
 func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	var homes []Home
@@ -48,18 +53,18 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 		return cmp.Or(compareBool(!own(a), !own(b)), compareBool(ofJob(a.Claim), ofJob(b.Claim)),
 			compareBool(!a.Held, !b.Held))
 	})
-	var beside string
+	var preferredNodeID string
 	if len(homes) > 0 {
-		beside = homes[0].NodeID()
+		preferredNodeID = homes[0].NodeID()
 	}
-	for _, h := range x.find(s, svc, t, unclaimed, beside) {
+	for _, h := range x.find(s, svc, t, unclaimed, preferredNodeID) {
 		h.Held = holds
 		homes = append(homes, h)
 	}
 	return homes
 }
 
-// choseMove reports whether svc has the policy move by its own label, and not by default.
+// choseMove reports whether a label of svc itself sets the local-data policy leave-behind, whose stored value is "move".
 func choseMove(svc *api.Service) bool {
 	return state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations()) == state.LocalDataMove
 }
@@ -87,9 +92,10 @@ func (x *Index) DiscardedFor(s *store.Snapshot, svc *api.Service, t *api.Task) [
 	return homes
 }
 
-// find returns the volumes that exist for mounts without a claim, such as external ones. Of several volumes with
-// one name it prefers the one on the node beside, then on a node with more of the others, then where t can start.
-func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []Mount, beside string) []Home {
+// find returns the existing volumes for mounts without a claim, such as external volumes. If several nodes have a
+// volume, it prefers preferredNodeID, then the node with most of the task's other volumes, then a node where t can
+// start.
+func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []Mount, preferredNodeID string) []Home {
 	var copies [][]*api.Node
 	count := map[*api.Node]int{}
 	for _, m := range mounts {
@@ -105,7 +111,7 @@ func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []
 			continue
 		}
 		n := slices.MinFunc(copies[i], func(a, b *api.Node) int {
-			return cmp.Or(compareBool(a.GetId() != beside, b.GetId() != beside), cmp.Compare(count[b], count[a]),
+			return cmp.Or(compareBool(a.GetId() != preferredNodeID, b.GetId() != preferredNodeID), cmp.Compare(count[b], count[a]),
 				compareBool(!canStart(s, a, t), !canStart(s, b, t)))
 		})
 		homes = append(homes, Home{Claim: claimOn(s, n, m, keyOf(svc, t, m)), Node: n, Found: true})
@@ -113,8 +119,9 @@ func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []
 	return homes
 }
 
-// copiesFor returns the nodes that meet the constraints of t and have an unclaimed volume for m. The other
-// replicas of a service outside a group, and the parallel tasks of a job, spread as if there were none.
+// copiesFor returns the nodes that meet the constraints of t and have an unclaimed volume for m. It returns nil for
+// replicas 2 and up outside a group, and for the tasks of a parallel job, so that these tasks spread over the nodes.
+// That exception does not apply if each slot has its own volume name.
 func (x *Index) copiesFor(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) []*api.Node {
 	laterReplica := !follows(svc, m) && t.GetSlot() != 1 && !x.joins(s, svc, t, m)
 	if laterReplica || IsParallelJob(svc) && !m.perSlot {
@@ -155,7 +162,7 @@ func IsParallelJob(svc *api.Service) bool {
 	return min(job.GetMaxConcurrent(), job.GetTotalCompletions()) > 1
 }
 
-// Awaited returns the volumes without a claim that pending tasks are held for.
+// Awaited returns a synthetic claim for each unclaimed volume that a pending task waits for.
 func (x *Index) Awaited(s *store.Snapshot) []*skep.VolumeClaim {
 	var found []*skep.VolumeClaim
 	for t := range s.Tasks.All() {

@@ -18,7 +18,7 @@ type Data struct {
 	// ID is the identity of the data in backups. It stays the same when the data is moved or restored, and changes
 	// when a slot starts with other data.
 	ID string
-	// Copies holds the reading of each claim to it. The first one decides.
+	// Copies has the result of [Index.CopyOf] for each claim to the data. The first element determines ID.
 	Copies []Copy
 }
 
@@ -46,7 +46,7 @@ func (x *Index) Data(s *store.Snapshot) []*Data {
 	return all
 }
 
-// covered reports whether backups save c, or report that they cannot.
+// covered reports whether a backup run deals with c, either by saving c or by reporting a failure.
 func (x *Index) covered(s *store.Snapshot, c Copy) bool {
 	_, serviceExists := s.Services.Named(c.Claim.Service)
 	switch c.State.rule().backup {
@@ -105,7 +105,8 @@ func (x *Index) separate(s *store.Snapshot, all []*Data) {
 	}
 }
 
-// precedes reports whether d is an earlier copy of the data that a slot has abandoned, according to its record.
+// precedes reports whether the given record describes an abandoned copy that is newer than d. For example, a slot's data
+// was moved from node A to B, B failed, and the slot started again on A's old copy, which is d.
 func (d *Data) precedes(record *skep.VolumeClaim) bool {
 	if !StateOf(record).Abandoned() {
 		return false
@@ -115,14 +116,14 @@ func (d *Data) precedes(record *skep.VolumeClaim) bool {
 	if record.Volume == placeOf(first).name && slices.ContainsFunc(d.Copies, sameSlot) {
 		return true
 	}
-	// The record is of another slot or a job. The data was first in this volume, and was then taken elsewhere.
+	// The record belongs to another slot or a job. Check whether the data originated in d and was then copied elsewhere.
 	original := record.DataId == first.Claim.VolumeId && record.VolumeId != first.Claim.VolumeId
 	broughtBack := slices.ContainsFunc(d.Copies, func(c Copy) bool { return c.Claim.DataId != "" })
 	return original && !broughtBack
 }
 
-// supersededBy reports whether the record left says that a backup of d was restored elsewhere. Other slots or a job may
-// still use d, but its identity has gone with the restore.
+// supersededBy reports whether the given copy is d itself, and was superseded by a restore on another node. Other slots
+// or a job may still use d, but the identity now belongs to the restored copy.
 func (d *Data) supersededBy(left Copy) bool {
 	return left.State == SupersededByRestore && DataID(left.Claim) == d.ID && placeOf(left) == placeOf(d.Copies[0])
 }
@@ -174,7 +175,8 @@ func DataID(c *skep.VolumeClaim) string {
 	return hashedID(c.NodeId, path.Clean(c.Volume)) // a folder has no record
 }
 
-// WasBrought reports whether a move or a restore has brought the data of c from another copy.
+// WasBrought reports whether the claim stores a data identity. A move or a restore stores one, and so does an event that
+// separates the copy from other data, such as [Index.Compared].
 func (c Copy) WasBrought() bool { return c.Claim.DataId != "" }
 
 // hashedID returns an identity for data that is known only by some facts about it.

@@ -9,8 +9,10 @@ import (
 	"skep/store"
 )
 
-// ImageUsesOn returns the uses in a report of a node, with the node's ID. It leaves out the restore of a copy that the swarm
-// no longer uses. It adds what the node has remembered of some Compose projects while it ran release 0.10.0.
+// ImageUsesOn returns the image uses in a node's report, with NodeId set. An image use says which image last ran on some
+// data, or which image belongs to data that was restored from a backup. The second kind is omitted if the data is now
+// claimed only on other nodes. For the given Compose projects, the result includes what the node stored under release
+// 0.10.0.
 func (x *Index) ImageUsesOn(s *store.Snapshot, nodeID string, report *skep.VolumeReport, projects ...string) (uses []*skep.ImageUse) {
 	for _, reported := range report.GetImageUses() {
 		if reported.Restored && x.isOnlyElsewhere(s, nodeID, reported.Sources) {

@@ -9,8 +9,9 @@ import (
 	"skep/store"
 )
 
-// IsReplacedImageVolume reports whether the service of an image volume has a later one in its place, or no longer
-// mounts a provisional one. The claims to such a copy stay until it is deleted, because a rollback returns to it.
+// IsReplacedImageVolume reports whether a service has stopped using the given image volume: the service mounts a newer
+// volume instead, or the volume is provisional and no longer mounted. The claims stay until the volume is deleted,
+// because a rollback mounts the volume again.
 func IsReplacedImageVolume(s *store.Snapshot, volume string) bool {
 	svc, mount, _ := userOfImageVolume(s, volume)
 	if imagevolume.IsProvisional(volume) {

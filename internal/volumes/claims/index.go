@@ -160,9 +160,10 @@ func (x *Index) NodeNow(s *store.Snapshot, recorded Machine) *api.Node {
 	return n
 }
 
-// follows reports whether the tasks of svc go to where any others keep m. The replicas of a service that all mount
-// the same name each have a volume of their own, and follow only the same slot of another service, as after a rename.
-// See [Index.joins] for the exception in a project.
+// follows reports whether a task of svc without a claim goes to the node on which any other slot has claimed m. That is
+// true for a job, a service with one replica, and a volume name that differs by slot. Other replicas each have their own
+// copy, and follow only the same slot number of another service, as after a rename. [Index.joins] is the exception in a
+// project.
 func follows(svc *api.Service, m Mount) bool {
 	return Single(svc) || model.Job(svc.GetSpec()) || m.perSlot
 }
@@ -182,14 +183,16 @@ func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 		home := x.CopyOf(s, c)
 		owner, exists := s.Services.Named(c.Service)
 		excluded := home.Node != nil && !model.MeetsConstraints(home.Node, t.GetSpec().GetPlacement())
-		// Services that constraints keep apart only share a name. A job is there for the service's data.
+		// If constraints keep two services on different nodes, their volumes only share a name, so the claim is ignored.
+		// A job still follows the claim, because its purpose is to work on that service's data.
 		servesOwner := model.Job(svc.GetSpec()) && !ofJob(c)
 		apart := excluded && exists && owner.GetId() != svc.GetId() && !servesOwner
 		if apart || home.State == Discarded {
 			continue
 		}
 		idle := owner.GetSpec().GetReplicated().GetReplicas() == 0
-		// The later replicas of a renamed service keep their copies, even if those are not the group's.
+		// After a service is renamed, replicas 2 and up prefer the old service's claim for their slot to the group's
+		// claim.
 		inherited := joins && !exists && c.Slot == t.GetSlot() && c.Slot > 1
 		drawbacks := []bool{
 			ofJob(c), excluded, !inherited, idle, scaledAway(s, owner, c.Slot), home.State.Contradicted(), owner.GetId() != svc.GetId(),

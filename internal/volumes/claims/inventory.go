@@ -15,7 +15,8 @@ import (
 	"skep/store"
 )
 
-// inventory is a stored inventory with an index of its volumes, which show the pending releases as written.
+// inventory is a stored inventory with its volumes by name. In volumes, the stamps of released claims are already
+// applied, even if the node has yet to write them.
 type inventory struct {
 	*skep.NodeInventory
 	volumes map[string]*skep.ReportedVolume
@@ -59,7 +60,8 @@ func (x *Index) Reports(n *api.Node) bool {
 	return i.GetReport() != nil && i.Error == "" && !model.NodeLost(n)
 }
 
-// ReportingNodes returns the nodes that have an inventory, sorted by ID.
+// ReportingNodes returns the nodes that have a stored inventory, sorted by ID. That includes nodes that are down or
+// whose latest report failed: see [Index.Reports].
 func (x *Index) ReportingNodes(s *store.Snapshot) []*api.Node {
 	var nodes []*api.Node
 	for _, id := range slices.Sorted(maps.Keys(x.inventories)) {
@@ -70,13 +72,14 @@ func (x *Index) ReportingNodes(s *store.Snapshot) []*api.Node {
 	return nodes
 }
 
-// Paired returns the machines that can report their volumes.
+// Paired returns the machines that have both an engine and a swarmd. Only these machines can report their volumes.
 func Paired(s *store.Snapshot) []pair.Machine {
 	all := slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All()))
 	return slices.DeleteFunc(all, func(m pair.Machine) bool { return !m.Paired() })
 }
 
-// Unheard returns the paired engines that have not reported since the swarm was restored, or ever.
+// Unheard returns the paired engines without a stored report: they have never reported, or not since the swarm was
+// restored.
 func (x *Index) Unheard(s *store.Snapshot) []*api.Node {
 	var nodes []*api.Node
 	for _, m := range Paired(s) {
@@ -97,8 +100,8 @@ func (x *Index) runsWith(n *api.Node, t *api.Task, m Mount) bool {
 	return slices.Contains(x.Volume(n.GetId(), m.NameOn(n)).GetTaskIds(), t.GetId())
 }
 
-// Witnesses returns the engines whose reports decide where t starts: those with its data, or all of them if some
-// of its data may be anywhere.
+// Witnesses returns the IDs of the paired engines that are asked for a new report before t is placed. These are the
+// engines with the task's data, or all engines if some of the data may be anywhere.
 func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	nodes := slices.Concat(x.imageWitnesses(s, svc, t), x.writeWitnesses(s, svc, t))
@@ -133,7 +136,7 @@ func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 	return slices.Compact(ids)
 }
 
-// Unseen reports whether the node of t, which is paired, has yet to report a volume that t has claimed there.
+// Unseen reports whether t is on a paired node that has yet to report a volume which t has claimed there.
 func (x *Index) Unseen(s *store.Snapshot, t *api.Task) bool {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	n, exists := s.Nodes.Get(t.GetNodeId())

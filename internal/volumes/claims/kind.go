@@ -27,7 +27,7 @@ const (
 	OtherVolume
 )
 
-// KindOf returns what a mount of svc is. If svc is nil, no label has a say.
+// KindOf returns the kind of a mount of svc. If svc is nil, no system path counts as listed for backups.
 func KindOf(svc *api.Service, m *api.Mount) Kind {
 	switch source := m.GetSource(); {
 	case m.GetType() == api.Mount_TMPFS:
@@ -98,7 +98,8 @@ func belongsToSystem(source string) bool {
 	}, source)
 }
 
-// Listed reports whether svc, which may be nil, lists the source of a bind mount for backups, or a folder above it.
+// Listed reports whether svc, which may be nil, lists the source of a bind mount for backups. Listing a parent folder
+// counts too, unless the source is a system path.
 func Listed(svc *api.Service, source string) bool {
 	listed, _ := state.BackupPaths(svc.GetSpec().GetAnnotations().GetLabels())
 	return slices.Contains(listed, path.Clean(source)) || withinAny(source, listed...) && !belongsToSystem(source)

@@ -77,11 +77,11 @@ func (x *Index) LaterImage(s *store.Snapshot, svc *api.Service, t *api.Task) *La
 	if restored == nil {
 		return nil
 	}
-	own := t.GetSpec().GetContainer().GetImage()
+	taskImage := t.GetSpec().GetContainer().GetImage()
 	homes := x.nodesWithData(s, t)
 	isElsewhere := func(u *skep.ImageUse) bool { return !slices.Contains(homes, u.NodeId) }
 	for _, m := range LastingWrites(svc, t) {
-		uses := x.forgottenUses(s, restored, own, m)
+		uses := x.forgottenUses(s, restored, taskImage, m)
 		// The data may have come from another node, and have no record yet where it is now.
 		if atHome := slices.DeleteFunc(slices.Clone(uses), isElsewhere); len(atHome) > 0 {
 			uses = atHome
@@ -90,9 +90,9 @@ func (x *Index) LaterImage(s *store.Snapshot, svc *api.Service, t *api.Task) *La
 			continue
 		}
 		last := slices.MaxFunc(uses, func(a, b *skep.ImageUse) int { // a restore records several images at once
-			return cmp.Or(a.Since.AsTime().Compare(b.Since.AsTime()), compareBool(isUseOf(a, own), isUseOf(b, own)))
+			return cmp.Or(a.Since.AsTime().Compare(b.Since.AsTime()), compareBool(isUseOf(a, taskImage), isUseOf(b, taskImage)))
 		})
-		if image := laterImageIn(last, restored, own); image != "" {
+		if image := laterImageIn(last, restored, taskImage); image != "" {
 			return &LaterImage{Image: image, Service: restored.Service, Data: m.Source}
 		}
 	}
@@ -133,8 +133,8 @@ func (x *Index) SilentImageWitness(s *store.Snapshot, svc *api.Service, t *api.T
 	return nil
 }
 
-// AwaitedImageUses returns why t, which has its node from the start, must wait for a report of that node, or "". Other
-// tasks wait for their [Index.Witnesses].
+// AwaitedImageUses returns why t must wait for a report of its node, or "". It is for tasks that are created with a
+// node, such as global tasks. Other tasks wait for their [Index.Witnesses].
 func (x *Index) AwaitedImageUses(s *store.Snapshot, t *api.Task) string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	if RestoredImageOf(s, svc, t) == nil || !x.owesReport(t.GetNodeId()) {
@@ -173,14 +173,14 @@ func (x *Index) nodesWithData(s *store.Snapshot, t *api.Task) (ids []string) {
 	return ids
 }
 
-// forgottenUses returns the records of m that are later than the restored state, and concern the service with the image own.
-func (x *Index) forgottenUses(s *store.Snapshot, restored *skep.RestoredImage, own string, m Mount) (uses []*skep.ImageUse) {
+// forgottenUses returns the image uses of m that are later than the restored state and concern the restored service.
+func (x *Index) forgottenUses(s *store.Snapshot, restored *skep.RestoredImage, taskImage string, m Mount) (uses []*skep.ImageUse) {
 	for _, n := range x.ReportingNodes(s) {
 		name := path.Clean(m.NameOn(n))
 		for _, u := range x.ImageUsesOn(s, n.GetId(), x.Inventory(n.GetId()).GetReport()) {
 			hasData := slices.Contains(u.Sources, name) || restoresFolderAbove(u, name)
 			isLater := u.Since.AsTime().After(restored.ChangedAt.AsTime())
-			if hasData && isLater && concerns(s, u, restored.Service, own) {
+			if hasData && isLater && concerns(s, u, restored.Service, taskImage) {
 				uses = append(uses, u)
 			}
 		}
@@ -192,10 +192,12 @@ func restoresFolderAbove(u *skep.ImageUse, source string) bool {
 	return u.Restored && slices.ContainsFunc(u.Sources, func(folder string) bool { return Within(source, folder) })
 }
 
-// concerns reports whether u says which version of a service's program has written its data. The other services that
-// share the data have their own records, so only those count that may be the same service under another name.
-func concerns(s *store.Snapshot, u *skep.ImageUse, service, own string) bool {
-	hasSameRepository := repositoryOf(cmp.Or(u.Tag, u.Repository)) == repositoryOf(own)
+// concerns reports whether u says which version of the given service's program has written the data. A use by an
+// existing service counts only for that service. A use by a removed service, a Compose container or a restore counts if
+// its repository is that of taskImage, because it may be the same service under another name. A restore without a tag
+// always counts.
+func concerns(s *store.Snapshot, u *skep.ImageUse, service, taskImage string) bool {
+	hasSameRepository := repositoryOf(cmp.Or(u.Tag, u.Repository)) == repositoryOf(taskImage)
 	if u.Restored {
 		return hasSameRepository || u.Tag == ""
 	}
@@ -217,17 +219,19 @@ func isUseOf(u *skep.ImageUse, image string) bool {
 	return u.Tag == tag || u.Tag == tag+":latest"
 }
 
-// laterImageIn returns the third-party image of u, or "" if the image own can start on the data.
-func laterImageIn(u *skep.ImageUse, restored *skep.RestoredImage, own string) string {
+// laterImageIn returns the third-party image of u, or "" if taskImage can safely start on the data.
+func laterImageIn(u *skep.ImageUse, restored *skep.RestoredImage, taskImage string) string {
 	isEarlierBackup := u.SavedAt != nil && u.SavedAt.AsTime().Before(restored.ChangedAt.AsTime())
-	if isUseOf(u, own) || isEarlierBackup {
+	if isUseOf(u, taskImage) || isEarlierBackup {
 		return ""
 	}
-	return PulledImage(u, own)
+	return PulledImage(u, taskImage)
 }
 
-// PulledImage returns the image of a record with its digest, or "" if it may be a build. earlier is another image of the
-// same service: release 0.12.0 records no name for an image without a tag, which all shipped builds are.
+// PulledImage returns the image of u with its digest, or "" if the image may be a build.
+//
+// Release 0.12.0 recorded no name for an image without a tag. In that case the repository is taken from earlier, which
+// is a previous image of the same service, provided that earlier has no tag either.
 func PulledImage(u *skep.ImageUse, earlier string) string {
 	name := cmp.Or(u.Tag, u.Repository)
 	if hasNoTag := strings.HasPrefix(earlier, repositoryOf(earlier)+"@"); hasNoTag {
@@ -251,8 +255,9 @@ func repositoryOf(image string) string {
 	return reference.FamiliarName(parsed)
 }
 
-// IsSettled reports whether a restored image needs its record no more: the service is gone, or the image that it has now
-// runs on all of its data. Until then, an undo must not bring back the earlier image. A later rollback is the user's choice.
+// IsSettled reports whether the record of a restored image can be deleted: the service is gone, or one of its tasks has
+// run since the restore and no task with the restored image has yet to run. Until then, the record keeps the automatic
+// undo of a failed deploy from starting the old image on converted data. A later rollback is the user's choice.
 func (x *Index) IsSettled(s *store.Snapshot, restored *skep.RestoredImage) bool {
 	svc, exists := s.Services.Named(restored.Service)
 	if !exists {

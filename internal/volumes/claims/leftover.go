@@ -58,8 +58,9 @@ func (x *Index) DeletableRecords(s *store.Snapshot, volume, nodeID string) []*sk
 	})
 }
 
-// deletable reports whether a discard applies to c. The record of abandoned data that is gone anyway is left to a
-// release, because it is all that says that the slot has started without its data.
+// deletable reports whether 'swarmctl volume discard' applies to c. It is false for folders, for claimed or lost copies,
+// and for an abandoned volume that is already gone. The record of such a volume is the only evidence that the slot
+// started without its data, so the operator must release the record explicitly.
 func (x *Index) deletable(c Copy) bool {
 	if c.State.rule().deletion == refused || isBind(c.Claim.Volume) {
 		return false
@@ -81,8 +82,8 @@ func (x *Index) SafeToDelete(s *store.Snapshot, c Copy) bool {
 	return false
 }
 
-// descentForgotten reports whether a restore of the swarm has hidden how the current copy came from c, which a move has left.
-// The slot may have returned to c in the meantime, or have been given an older backup.
+// descentForgotten reports whether a restored swarm cannot tell that the current copy has all writes of c, the source of
+// a move. During the time that the swarm has forgotten, the slot may have returned to c, or received an older backup.
 func (x *Index) descentForgotten(c Copy) bool {
 	return c.Claim.LastDescendant != 0 && c.Claim.LastDescendant != generation(x.current(c.Claim))
 }

@@ -33,7 +33,9 @@ func Project(s *store.Snapshot, svc *api.Service) []*api.Service {
 	return slices.DeleteFunc(slices.Collect(s.Services.All()), func(o *api.Service) bool { return StackOf(o) != StackOf(svc) })
 }
 
-// Linkable reports whether svc is placed with its group. It is not if its spec asks for several nodes.
+// Linkable reports whether svc is placed with its group. Only a service from a Compose project can be. A global service
+// is not, nor is a service whose replicas need several nodes because of a host port, a spread preference or a limit per
+// node.
 func Linkable(svc *api.Service) bool {
 	spec := svc.GetSpec()
 	if !state.FromCompose(spec) || model.IsGlobal(spec) {

@@ -34,7 +34,8 @@ func (x *Index) list(s *store.Snapshot) []*skep.VolumeClaim {
 	return listed
 }
 
-// Use returns the word for what a claim that comes from [List] is used for, whatever the reports say.
+// Use returns how listings describe the use of a claim from [List]: "in use", "idle", "left behind", "outdated copy" or
+// "superseded". The reports do not affect the result.
 func Use(listed *skep.VolumeClaim) string {
 	switch st := StateOf(listed); {
 	case st == SupersededByMove:
@@ -52,7 +53,8 @@ func Use(listed *skep.VolumeClaim) string {
 // LatestFirst orders claims by when their slots came to the data.
 func LatestFirst(a, b *skep.VolumeClaim) int { return cmp.Compare(generation(b), generation(a)) }
 
-// UsedLater reports whether a slot has come to one volume or path after the last slot came to another.
+// UsedLater reports whether the highest generation among the claims to the first volume or path exceeds that of the
+// second.
 func UsedLater(listed []*skep.VolumeClaim, volume, other string) bool {
 	latest := map[string]uint64{}
 	for _, c := range listed {

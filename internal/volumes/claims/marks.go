@@ -21,8 +21,9 @@ func generation(c *skep.VolumeClaim) uint64 {
 	return uint64(c.Since.AsTime().UnixNano())
 }
 
-// nextGeneration returns a generation above every one that the slot of c is known to have had. The time makes it
-// exceed those that a restore has forgotten, and the rest those of a leader whose clock was ahead.
+// nextGeneration returns a generation above all generations that the slot of c is known to have had. The result is at
+// least the current time, so that it exceeds the generations that a restored swarm has forgotten. It also exceeds the
+// stored claim and the reported marks, which a leader with a fast clock may have written.
 func (x *Index) nextGeneration(c *skep.VolumeClaim, now time.Time) uint64 {
 	last := generation(x.current(c))
 	for _, i := range x.inventories {
@@ -74,8 +75,9 @@ func markOf(v *skep.ReportedVolume, c *skep.VolumeClaim) *skep.VolumeMark {
 	return nil
 }
 
-// Stamped returns the record of a volume after a stamp, and whether the stamp is meant for that volume. record may
-// be nil, and is not modified. Within one generation a mark never loses a fact, so the order of stamps does not matter.
+// Stamped returns a volume's record file with the stamp's mark merged in, and whether the stamp is meant for that
+// volume. record may be nil, and is not modified. Merging two marks of one generation never clears LeftFor or Released,
+// so the order of the stamps does not matter.
 func Stamped(record *skep.VolumeRecord, stamp *skep.VolumeStamp) (_ *skep.VolumeRecord, applies bool) {
 	if stamp.VolumeId != "" && stamp.VolumeId != record.GetId() {
 		return record, false

@@ -23,7 +23,10 @@ type Mount struct {
 	perSlot bool
 }
 
-// Mounts returns the local data of a task of svc, as far as the specs tell: see [Index.Mounts]. It is empty if svc is global or nil.
+// Mounts returns the mounts of t that get claims, according to the specs alone: see also [Index.Mounts]. These are the
+// local volumes, and the writable folders if svc has a local-data label or lists the folder for backups. For example, a
+// bind mount of /srv/data in a service without labels gets no claim, so the task may fail over to a node without those
+// files. The result is empty if svc is global or nil.
 func Mounts(svc *api.Service, t *api.Task) []Mount {
 	if svc == nil || model.IsGlobal(svc.GetSpec()) {
 		return nil
@@ -110,7 +113,7 @@ func (m Mount) NameOn(n *api.Node) string {
 	return cmp.Or(name, m.Source)
 }
 
-// Shared returns the local data that two tasks have in common, judged by the labels of svc.
+// Shared returns the [Mounts] that two tasks have in common, treating both as tasks of svc.
 func Shared(svc *api.Service, a, b *api.Task) []Mount {
 	others := Mounts(svc, b)
 	return slices.DeleteFunc(Mounts(svc, a), func(m Mount) bool {

@@ -19,7 +19,8 @@ import (
 // in its name.
 const arrivalPrefix = "service "
 
-// copyPrefix and a path name the record that a move has put a copy there, so that it is not the owner's checkout.
+// copyPrefix and a path name the record that a move has copied a folder to that path. The record distinguishes such a
+// copy from a folder that the user has put there, such as a Git checkout.
 const copyPrefix = "copy "
 
 // IsMoveRecord reports whether the name in a stamp is that of a folder, an arrival or a copy, rather than a volume.
@@ -70,10 +71,12 @@ func (x *Index) hasMoved(moves []*skep.VolumeMove, service string) bool {
 	return slices.ContainsFunc(moves, func(m *skep.VolumeMove) bool { return m.MovedAt != nil && slices.Contains(m.Services, service) })
 }
 
-// movedWithData reports whether a move has taken the data of c, whose node has not reported, to the node of the claim marked.
-func (x *Index) movedWithData(c Copy, marked *skep.VolumeClaim) bool {
-	arrived := !x.ArrivedAt(marked.NodeId, marked.Service).IsZero()
-	return arrived && x.Inventory(c.NodeID()).GetReport() == nil && DataID(marked) == DataID(c.Claim)
+// movedWithData reports whether a move appears to have copied c to the node of the rebuilt claim: that node has an
+// arrival record of the service, of any age, both claims have the same data identity, and the node of c has not
+// reported.
+func (x *Index) movedWithData(c Copy, rebuilt *skep.VolumeClaim) bool {
+	arrived := !x.ArrivedAt(rebuilt.NodeId, rebuilt.Service).IsZero()
+	return arrived && x.Inventory(c.NodeID()).GetReport() == nil && DataID(rebuilt) == DataID(c.Claim)
 }
 
 // LatestGeneration orders the move records of a node by their last change.
@@ -130,7 +133,8 @@ func (x *Index) observeFolder(c Copy, e *evidence) {
 	e.leftForLater = mark.LeftFor != "" && mark.Generation >= generation(c.Claim)
 }
 
-// CopiesMarkedAsLeft reports whether a node has noted that the volumes and folders which moves have copied from it are outdated.
+// CopiesMarkedAsLeft reports whether all volumes and folders that moves have copied from a node are marked as outdated
+// there.
 func (x *Index) CopiesMarkedAsLeft(nodeID string) bool {
 	return !slices.ContainsFunc(x.records(), func(record *skep.VolumeClaim) bool {
 		if record.NodeId != nodeID || !record.Copied || ofJob(record) {

@@ -13,8 +13,8 @@ import (
 	"skep/store/collection"
 )
 
-// StagingPrefix and the ID of a move name the volume beside whose data its stages are. That puts them on
-// the file system of the other volumes, and lets 'docker volume rm' remove them.
+// StagingPrefix and the ID of a move name a helper volume. The move keeps its partial copies next to that volume's data
+// directory. They are thus on the same file system as the other volumes, and 'docker volume rm' removes them.
 const StagingPrefix = "skep-move-"
 
 // MountsVolume reports whether t mounts a local volume of that name. svc may be global or nil.
@@ -28,8 +28,8 @@ func MountsVolume(t *api.Task, svc *api.Service, name string) bool {
 	})
 }
 
-// MovedVolume returns the first volume or written path of m that t mounts, or "". A path counts only for a task that
-// can have local data, because the scheduler holds no other for its mounts.
+// MovedVolume returns the first volume or writable path of the move m that t mounts, or "". A path counts only if t may
+// have local data, because the scheduler does not check the mounts of other tasks.
 func MovedVolume(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	for _, v := range m.GetVolumes() {
@@ -48,7 +48,7 @@ func MovedVolume(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) string {
 	}
 	for _, folder := range written {
 		binds := func(b *api.Mount) bool { return b.GetType() == api.Mount_BIND && Within(b.GetSource(), folder) }
-		// Other services may use a share too, and they go on doing so.
+		// A network share blocks only the services that are moved. Other services keep using the share.
 		isConcerned := !slices.Contains(m.SharedPaths, folder) || slices.Contains(m.Services, store.NameOf(svc))
 		if isConcerned && slices.ContainsFunc(t.GetSpec().GetContainer().GetMounts(), binds) {
 			return folder
@@ -66,7 +66,8 @@ func takesAlong(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
 	return m.CarriesServices || pin.Node(t.GetSpec()) != ""
 }
 
-// isHeldService reports whether m has the service of t wait for those in its depends_on.
+// isHeldService reports whether, after the move m, the service of t still waits for the services in its depends_on to
+// start.
 func isHeldService(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
 	svc, exists := s.Services.Get(t.GetServiceId())
 	return exists && slices.Contains(m.HeldServices, store.NameOf(svc))
@@ -106,8 +107,11 @@ func AwaitedMove(s *store.Snapshot, t *api.Task) string {
 	return "its service is being moved to node " + m.To.Hostname
 }
 
-// heldByMove reports whether t waits for h whatever its policy. A move must not cost a slot its data, as it would if
-// another task took the room that it has freed. After the move, that lasts only while the node is up.
+// heldByMove reports whether t waits for h because of a move, whatever its policy. For example, a move stops a database,
+// and another task takes the freed memory. The database must then wait, and not start empty on another node.
+//
+// The result is true during the move. Afterwards it stays true, without a time limit, while the slot's last placed task
+// is one that was stopped for its data and the node of h is not lost.
 func heldByMove(s *store.Snapshot, t *api.Task, h Home) bool {
 	if moveOf(s, t) != nil {
 		return true

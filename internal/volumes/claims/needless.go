@@ -7,8 +7,8 @@ import (
 	"skep/store"
 )
 
-// Needless deletes one claim or record of a system path, which releases up to 0.5.0 have made. A removed service
-// keeps its own until it returns, because it may list the path.
+// Needless returns the deletion of one claim or record of a system path, which Skep created up to version 0.5.0. The
+// claims of a removed service are skipped, because the service may return and list the path for backups.
 func (x *Index) Needless(s *store.Snapshot) (_ Writes, found bool) {
 	var needless []*skep.VolumeClaim
 	for _, bySource := range []map[string]map[string]*skep.VolumeClaim{x.bySource, x.leftBySource} {

@@ -17,8 +17,9 @@ import (
 
 // This file has the events with which an operator decides about a copy.
 
-// Confirmed makes the volume that r names the current copy for its claims. It fails if the reports in latest, which
-// may be newer than those in s, show that the volume is missing.
+// Confirmed returns the writes that make the volume named in r the current copy for its claims. It fails if the reports
+// in latest, which may be newer than those in s, show that the volume is missing. The volume keeps its identity in
+// backups only if the report verifies the old claim. Otherwise its backups start a new history.
 func (x *Index) Confirmed(s *store.Snapshot, latest *Index, r *skep.ConfirmClaimsRequest, now time.Time) (Writes, error) {
 	copies, err := x.toConfirm(s, r)
 	if err != nil {
@@ -69,8 +70,9 @@ func (x *Index) toConfirm(s *store.Snapshot, r *skep.ConfirmClaimsRequest) ([]Co
 	return copies, nil
 }
 
-// Released deletes claims and records, and has the nodes note that, so that no report brings them back. A claim
-// that is not stored releases the volume that was found for it.
+// Released returns the writes that delete the given claims and records. The nodes mark the copies as released, so that
+// no report rebuilds the claims. For a synthetic claim (see [Home]), the mark keeps the unclaimed volume from attracting
+// tasks.
 func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes {
 	w := Writes{put: x.pinnedIdentities(s, released), remove: released, releases: map[string][]*skep.VolumeStamp{}}
 	stamp := func(nodeID, volume, volumeID string, mark *skep.VolumeMark) {
@@ -80,8 +82,8 @@ func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes
 	moves := collection.VolumeMoves().All(s)
 	for _, claim := range released {
 		c := x.CopyOf(s, claim)
-		// The steps of a copy by hand release the folder of a stopped stack before its move. The mark becomes
-		// outdated once the slot has a claim elsewhere.
+		// A user who copies a folder by hand stops the stack and releases the claim before any move is recorded. Such a
+		// folder gets a mark too, so that the folder counts as outdated once the slot has a claim elsewhere.
 		svc, _ := s.Services.Named(claim.Service)
 		mayBeCopiedByHand := state.StackStopped(svc.GetSpec())
 		hasNoMarks := isBind(claim.Source) && !x.hasMoved(moves, claim.Service) && !mayBeCopiedByHand
@@ -108,8 +110,8 @@ func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes
 	return w
 }
 
-// Discarded deletes the records of a copy that has just been deleted. They come from [Index.DeletableRecords],
-// unless no service mounts the volume any more.
+// Discarded returns the writes that delete the records of a copy which has just been deleted. The caller passes the
+// result of [Index.DeletableRecords], or the claims themselves if no service mounts the volume any more.
 func (x *Index) Discarded(s *store.Snapshot, records []*skep.VolumeClaim) Writes {
 	return Writes{put: x.pinnedIdentities(s, records), remove: records}
 }

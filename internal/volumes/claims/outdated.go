@@ -26,7 +26,8 @@ func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Copy {
 		}
 		superseded := x.supersededCopies(s, m)
 		for _, c := range superseded {
-			// A slot that has released its later copy may return to its own. One that has discarded it starts empty.
+			// A slot whose claim was released may return to the old copy that the slot itself has left. A slot whose
+			// newer volume was deleted on purpose still has a claim, so the slot avoids the old copy and starts empty.
 			leftBySlot := func(o Copy) bool {
 				return o.Node == c.Node && o.Claim.Service == store.NameOf(svc) && o.Claim.Slot == t.GetSlot()
 			}
@@ -89,8 +90,8 @@ func (x *Index) ClaimedOn(s *store.Snapshot, source string, n *api.Node) bool {
 	return false
 }
 
-// OutdatedCopy returns a record that a move has copied a volume away from a node, or nil. It is also nil if anything
-// has claimed that volume since. listed comes from [List].
+// OutdatedCopy returns a record that a move has copied a volume away from a node. It returns nil if there is none, or if
+// the volume on that node also has a claim or any other kind of record. listed comes from [List].
 func OutdatedCopy(listed []*skep.VolumeClaim, volume, nodeID string) *skep.VolumeClaim {
 	var found *skep.VolumeClaim
 	for _, c := range listed {

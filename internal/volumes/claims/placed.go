@@ -43,8 +43,9 @@ func (x *Index) SlotChanged(s *store.Snapshot, serviceID string, slot uint64, no
 	return u
 }
 
-// awaitsMarks reports whether the slot of t has no claim to m, and a node that has yet to report may have its current
-// copy. A restored swarm has tasks that ended long ago, and a new claim for one of them would outrank that copy.
+// awaitsMarks reports whether a new claim to m must be deferred until all paired nodes have reported. A restored state
+// shows tasks as running that ended long ago. A new claim for such a task would outrank the current copy on an
+// unreported node.
 func (x *Index) awaitsMarks(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) bool {
 	if isBind(m.Source) || x.own(svc, t, m) != nil || x.startsOrRuns(s, t, m) {
 		return false
@@ -63,8 +64,9 @@ func (x *Index) replacesData(s *store.Snapshot, svc *api.Service, t *api.Task, m
 	return h.NodeID() == t.GetNodeId() && h.State.Contradicted()
 }
 
-// Placed returns the writes for t, which has just been given its node. A job takes no claim from the service
-// that it follows, but leaves a record if it runs without that data. Its next run with the data drops the record.
+// Placed returns the writes for t, which has just been given its node. A job that follows a service's claim neither
+// moves that claim nor gets its own. If the job runs without that data, a record says so until the job next runs with
+// the data.
 func (x *Index) Placed(s *store.Snapshot, t *api.Task, now time.Time) Writes {
 	u := x.SlotChanged(s, t.GetServiceId(), t.GetSlot(), now)
 	svc, _ := s.Services.Get(t.GetServiceId())
@@ -194,19 +196,20 @@ func (x *Index) staysOn(s *store.Snapshot, t *api.Task, m Mount, c Copy) bool {
 	return !c.State.Contradicted() || !x.startsOrRuns(s, t, m)
 }
 
-// bringDormant moves the dormant claims that share the volume of own to n, where its slot has gone.
-func (x *Index) bringDormant(s *store.Snapshot, own *skep.VolumeClaim, n *api.Node, m Mount, now time.Time, u *Writes) {
+// bringDormant adds the writes that reassign the dormant claims to n, if they share the volume of oldClaim, whose slot
+// has failed over to n. No data is copied.
+func (x *Index) bringDormant(s *store.Snapshot, oldClaim *skep.VolumeClaim, n *api.Node, m Mount, now time.Time, u *Writes) {
 	for _, id := range slices.Sorted(maps.Keys(x.bySource[m.Source])) {
-		if c := x.bySource[m.Source][id]; c != own && c.NodeId == own.NodeId && x.dormant(s, c) {
+		if c := x.bySource[m.Source][id]; c != oldClaim && c.NodeId == oldClaim.NodeId && x.dormant(s, c) {
 			u.put = append(u.put, x.newClaim(s, n, m, c, now))
 		}
 	}
 }
 
-// diverges reports whether t, which is on another node than the claim own of its slot, has kept running while the slot
-// used a later copy. That happens if its node was cut off, and a restore of the swarm has brought the task back.
-func (x *Index) diverges(own *skep.VolumeClaim, t *api.Task) bool {
-	return own.GetRecovered() && !unstarted(t) && markOf(x.Volume(own.NodeId, own.Volume), own) != nil
+// diverges reports whether t has kept running on an old copy while its slot used a newer copy, which slotClaim names on
+// another node. That happens if the node of t was cut off, and a restore of the swarm has brought the task back.
+func (x *Index) diverges(slotClaim *skep.VolumeClaim, t *api.Task) bool {
+	return slotClaim.GetRecovered() && !unstarted(t) && markOf(x.Volume(slotClaim.NodeId, slotClaim.Volume), slotClaim) != nil
 }
 
 // keep adds the write that a claim needs if t uses it again, with the same data. The generation stays, so a start never
@@ -236,7 +239,7 @@ func (x *Index) expected(s *store.Snapshot, svc *api.Service, t *api.Task, m Mou
 	return Copy{}
 }
 
-// takeOver deletes the claims of the jobs that filled the volume of a service on n.
+// takeOver adds the deletion of the claims of jobs that filled a volume on n, once a service claims that volume.
 func (x *Index) takeOver(s *store.Snapshot, svc *api.Service, m Mount, n *api.Node, u *Writes) {
 	if model.Job(svc.GetSpec()) || !follows(svc, m) {
 		return
@@ -264,9 +267,9 @@ func claimOn(s *store.Snapshot, n *api.Node, m Mount, key *skep.VolumeClaim) *sk
 	}
 }
 
-// dormant reports whether c belongs to a single replica that is not meant to run: it has completed, as
-// a migration does, or its service was removed or scaled to 0. Its next run is meant for the current data
-// of the services that it shares with.
+// dormant reports whether c belongs to a single replica that is not meant to run: the replica has completed, as a
+// database migration does, or its service was removed or scaled to 0. Its next run needs the current data of the
+// services that share the volume. The result is false for a job, and for a service that [WaitsForData].
 func (x *Index) dormant(s *store.Snapshot, c *skep.VolumeClaim) bool {
 	svc, _ := s.Services.Named(c.Service)
 	if ofJob(c) || Holds(s, svc) {
@@ -285,20 +288,20 @@ func (x *Index) dormant(s *store.Snapshot, c *skep.VolumeClaim) bool {
 	return last.GetStatus().GetState() == api.TaskState_COMPLETE && model.EndedByItself(last)
 }
 
-// leftOn returns the record that the slot of the claim to left its data on the node of the claim from.
-func leftOn(from, to *skep.VolumeClaim) *skep.VolumeClaim {
+// leftOn returns the record that the slot of newClaim has left a copy on the node of oldClaim.
+func leftOn(oldClaim, newClaim *skep.VolumeClaim) *skep.VolumeClaim {
 	return &skep.VolumeClaim{
-		State: skep.VolumeClaim_LEFT_BEHIND, Source: to.Source, Service: to.Service, Slot: to.Slot,
-		Volume: from.Volume, NodeId: from.NodeId, Hostname: from.Hostname,
-		NodeAddr: from.NodeAddr, SwarmdId: from.SwarmdId, VolumeId: from.VolumeId, Generation: generation(from),
-		DataId:        from.DataId,
-		MovedToNodeId: to.NodeId, MovedToHostname: to.Hostname,
+		State: skep.VolumeClaim_LEFT_BEHIND, Source: newClaim.Source, Service: newClaim.Service, Slot: newClaim.Slot,
+		Volume: oldClaim.Volume, NodeId: oldClaim.NodeId, Hostname: oldClaim.Hostname,
+		NodeAddr: oldClaim.NodeAddr, SwarmdId: oldClaim.SwarmdId, VolumeId: oldClaim.VolumeId, Generation: generation(oldClaim),
+		DataId:        oldClaim.DataId,
+		MovedToNodeId: newClaim.NodeId, MovedToHostname: newClaim.Hostname,
 	}
 }
 
-// leftAt returns the record that the slot of the claim to started without the data of h.
-func leftAt(h Copy, to *skep.VolumeClaim) *skep.VolumeClaim {
-	record := leftOn(h.Claim, to)
+// leftAt returns the record that the slot of newClaim has started without the data of h.
+func leftAt(h Copy, newClaim *skep.VolumeClaim) *skep.VolumeClaim {
+	record := leftOn(h.Claim, newClaim)
 	record.Lost = h.State.Contradicted()
 	return record
 }

@@ -16,7 +16,8 @@ import (
 // after "stack rm", it must not return to data that the newer
 // one has written. The leader stores that until the node has forgotten the image, because the node may be down meanwhile.
 
-// ComposePredecessors returns what the nodes remember of the containers of a Compose project, without superseded images.
+// ComposePredecessors returns what the nodes remember of the containers of a Compose project. An entry whose image
+// is superseded has only its project, service and mounts.
 func (x *Index) ComposePredecessors(s *store.Snapshot, project string) (found []*skep.ComposePredecessor) {
 	for n := range s.Nodes.All() {
 		superseded := x.supersededOn(s, n.GetId())
@@ -74,8 +75,9 @@ func (x *Index) supersededOn(s *store.Snapshot, nodeID string) (superseded []*sk
 	return superseded
 }
 
-// supersedes reports whether svc has gone on from the image of p. Within one project the tag counts too, because a service
-// without an image of its own from Compose gets that of another one.
+// supersedes reports whether svc has replaced the image of p with another image. If both have the same service key, any
+// other digest counts. Another service of the project counts if it has the tag of p with a digest that Compose never
+// ran, because services with the same tag share an image.
 func (x *Index) supersedes(svc *api.Service, p *skep.ComposePredecessor) bool {
 	tag, digest, _ := strings.Cut(svc.GetSpec().GetTask().GetContainer().GetImage(), "@")
 	if hasKeyOf(svc, p) {

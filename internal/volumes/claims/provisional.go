@@ -38,15 +38,17 @@ func provisionalMounts(svc *api.Service, t *api.Task) (mounts []*api.Mount) {
 	return mounts
 }
 
-// IsCode reports whether the user has accepted that each build replaces what a service writes to m.
+// IsCode reports whether m is the image volume of a build, at a path that the user has declared to contain code and no
+// data. Each build replaces what the service has written there, so the volume gets no claim.
 func IsCode(s *store.Snapshot, service string, m *api.Mount) bool {
 	record, _ := collection.ServiceMounts().Get(s, state.ServiceMountsID(service))
 	return imagevolume.IsBuilt(m.GetSource()) && slices.Contains(record.GetCodePaths(), path.Clean(m.Target))
 }
 
-// holdsProvisional reports whether svc, which may be nil, waits for its provisional volumes unless a policy says otherwise.
-// A deploy labels a project's service with data, but this one gets its data later. Several replicas each have their own
-// volume, so they hardly keep the only copy of anything there, and must be able to fail over.
+// holdsProvisional reports whether svc, which may be nil, waits for its provisional volumes when no policy is set. A
+// deploy sets the local-data label only on services that have data at that time, and a provisional volume gets its data
+// later. The result is false for several replicas: each has its own volume, which is rarely the only copy of anything,
+// and they must be able to fail over.
 func holdsProvisional(s *store.Snapshot, svc *api.Service) bool {
 	if svc.GetSpec().GetReplicated().GetReplicas() > 1 {
 		return false
@@ -93,8 +95,9 @@ func (x *Index) IsWritten(nodeID, volume string) bool {
 	return v.GetWritten() || v.GetRecord() != nil // only a claim, a move or a restore gives a volume a record
 }
 
-// HasUncheckedWrites reports whether a swarmd up to release 0.13.0 has seen a running container write much to a built
-// volume. It counts caches too, so this must not lead to a claim, which would last.
+// HasUncheckedWrites reports whether a swarmd up to release 0.13.0 has seen a running container write a large amount to
+// the image volume of a build. Those releases also count cache files, so the result must not create a claim, which is
+// permanent.
 func (x *Index) HasUncheckedWrites(nodeID, volume string) bool {
 	for _, c := range x.Inventory(nodeID).GetReport().GetContainers() {
 		if slices.ContainsFunc(c.Mounts, func(m *skep.WritableMount) bool { return m.Source == volume && m.HasData }) {
@@ -195,8 +198,8 @@ func (x *Index) hasComposeVolume(n *api.Node, svc *api.Service) bool {
 	})
 }
 
-// Undecided returns the provisional volumes of svc on a node that its latest report does not show as written, and that
-// would be data otherwise. The node may still be searching them.
+// Undecided returns the provisional volumes of svc on a node that have no claim and no reported write, except those
+// declared as code. The node may still be scanning these volumes for writes.
 func (x *Index) Undecided(s *store.Snapshot, svc *api.Service, nodeID string) (volumes []string) {
 	for _, m := range provisionalMounts(svc, FirstTask(svc)) {
 		if IsCode(s, store.NameOf(svc), m) {

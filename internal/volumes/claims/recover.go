@@ -29,16 +29,16 @@ func (x *Index) recover(s *store.Snapshot, n *api.Node, before *Index) []*skep.V
 // recoverMark compares one mark with the claim of its slot. A node can take a claim from another one only if that
 // claim is in doubt.
 func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark, before *Index) []*skep.VolumeClaim {
-	marked := claimFromMark(s, n, v, m)
-	claim := x.current(marked)
+	rebuilt := claimFromMark(s, n, v, m)
+	claim := x.current(rebuilt)
 	if claim == nil {
-		return []*skep.VolumeClaim{marked}
+		return []*skep.VolumeClaim{rebuilt}
 	}
 	c := x.CopyOf(s, claim)
 
 	inDoubt := InDoubt(claim) || c.State == Outdated
 	if laterCopy := m.Generation > generation(claim); laterCopy && inDoubt {
-		return x.followLaterMark(s, c, n, m, marked)
+		return x.followLaterMark(s, c, n, m, rebuilt)
 	}
 	if c.Node == n || m.Generation == generation(claim) {
 		return nil
@@ -51,22 +51,23 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 func (x *Index) recordOtherCopy(
 	s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark, claim *skep.VolumeClaim, before *Index,
 ) []*skep.VolumeClaim {
-	marked := claimFromMark(s, n, v, m)
+	rebuilt := claimFromMark(s, n, v, m)
 	if outdatedRecord := x.recordBefore(s, n, m); outdatedRecord != nil {
-		replacement := leftOn(marked, claim)
+		replacement := leftOn(rebuilt, claim)
 		replacement.NodeId = outdatedRecord.NodeId // the machine may have joined again, and the node ID names the record
 		return []*skep.VolumeClaim{replacement}
 	}
 	firstSeen := markOf(before.Volume(n.GetId(), v.Name), claim).GetGeneration() != m.Generation
 	if m.LeftFor == "" && firstSeen && !x.leftOnNode(s, m.Source, n) {
-		return []*skep.VolumeClaim{leftOn(marked, claim)}
+		return []*skep.VolumeClaim{leftOn(rebuilt, claim)}
 	}
 	return nil
 }
 
-// outranking returns the settled claims on n, which has just reported, with generations above the later marks that they have
-// left behind on other nodes. The next restore of the swarm must not follow those. Only the claim's own node can show that its
-// copy has not been left, which a forced new cluster may have forgotten.
+// outranking returns updated claims for n, which has just reported. If a confirmed claim on n has a lower generation
+// than its slot's mark on another node, the claim's generation is raised above that mark. Otherwise the next restore of
+// the swarm would choose the abandoned copy. Only a report of n triggers this, because a forced new cluster may have
+// forgotten that the slot left n, and only the mark on n shows that.
 func (x *Index) outranking(s *store.Snapshot, n *api.Node) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
 	for _, claim := range x.all() {
@@ -96,29 +97,32 @@ func (x *Index) latestMark(s *store.Snapshot, c *skep.VolumeClaim) (latest uint6
 	return latest
 }
 
-// followLaterMark returns the writes for the mark m on n, which is later than the doubted claim to c. The claim marked
-// was rebuilt from m.
-func (x *Index) followLaterMark(s *store.Snapshot, c Copy, n *api.Node, m *skep.VolumeMark, marked *skep.VolumeClaim) []*skep.VolumeClaim {
+// followLaterMark returns the writes for the mark m on n, whose generation is higher than that of the doubted claim to
+// c. The claim that was rebuilt from m replaces the doubted claim, unless tasks have used both copies. If the slot went
+// to n without the data of c, the writes include a record of c.
+func (x *Index) followLaterMark(s *store.Snapshot, c Copy, n *api.Node, m *skep.VolumeMark, rebuilt *skep.VolumeClaim) []*skep.VolumeClaim {
 	if c.Node == n || c.State == Discarded {
-		return []*skep.VolumeClaim{marked}
+		return []*skep.VolumeClaim{rebuilt}
 	}
 	if c.Claim.UsedInDoubt && c.State != Outdated {
 		return nil // each copy may have writes that the other lacks, so the claim is ambiguous until an operator decides
 	}
-	if x.failedOver(c, m, marked) {
-		record := leftOn(c.Claim, marked)
+	if x.failedOver(c, m, rebuilt) {
+		record := leftOn(c.Claim, rebuilt)
 		record.Lost = x.Gone(c)
-		return []*skep.VolumeClaim{marked, record}
+		return []*skep.VolumeClaim{rebuilt, record}
 	}
-	// After a move nothing was left behind, and the former node has its own marks.
-	if !x.movedWithData(c, marked) && x.leavesUnmarked(s, c) {
-		return []*skep.VolumeClaim{marked, leftOn(c.Claim, marked)}
+	// If a move has copied the data, c is not abandoned and needs no record: the marks on its node show that c is
+	// outdated.
+	if !x.movedWithData(c, rebuilt) && x.leavesUnmarked(s, c) {
+		return []*skep.VolumeClaim{rebuilt, leftOn(c.Claim, rebuilt)}
 	}
-	return []*skep.VolumeClaim{marked}
+	return []*skep.VolumeClaim{rebuilt}
 }
 
-// recordBefore returns the record that a move has left the volume with the mark m on n, if the mark shows that its slot
-// has used that volume again since. Only a restored swarm does not know of that.
+// recordBefore returns a stored record that is stale, for the caller to replace, or nil. The record says that a move has
+// superseded the volume on n, but the mark m shows that the slot has used the volume again since. That happens only in a
+// restored swarm.
 func (x *Index) recordBefore(s *store.Snapshot, n *api.Node, m *skep.VolumeMark) *skep.VolumeClaim {
 	for _, record := range slices.SortedFunc(maps.Values(x.leftBySource[m.Source]), compareClaims) {
 		isOfThatCopy := record.Copied && sameSlot(markFor(record), m) && x.nodeOf(s, record) == n
@@ -129,11 +133,11 @@ func (x *Index) recordBefore(s *store.Snapshot, n *api.Node, m *skep.VolumeMark)
 	return nil
 }
 
-// failedOver reports whether the later mark m, from which the claim marked was rebuilt, shows that the slot has gone on
+// failedOver reports whether the later mark m, from which the given claim was rebuilt, shows that the slot has gone on
 // without the data of c, and no operator has released that. A mark of release 0.4.0 cannot show it.
-func (x *Index) failedOver(c Copy, m *skep.VolumeMark, marked *skep.VolumeClaim) bool {
+func (x *Index) failedOver(c Copy, m *skep.VolumeMark, rebuilt *skep.VolumeClaim) bool {
 	released := markOf(x.Volume(c.NodeID(), c.volume()), c.Claim).GetReleased()
-	otherData := m.SwarmId != "" && c.Claim.VolumeId != "" && DataID(marked) != DataID(c.Claim)
+	otherData := m.SwarmId != "" && c.Claim.VolumeId != "" && DataID(rebuilt) != DataID(c.Claim)
 	return otherData && !released
 }
 
@@ -149,8 +153,9 @@ func claimFromMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *sk
 	return c
 }
 
-// leavesUnmarked reports whether the data of h, which its slot has left, needs a record now. If its node reports
-// later, it gets one then, unless it is marked as outdated or gone.
+// leavesUnmarked reports whether the copy h, which its slot has left, needs a record now. That is true if the node is
+// removed or unpaired, and so will never report. It is also true if the node has already reported the volume, unless h
+// is replaced or outdated. A node that reports later gets the record from recordOtherCopy.
 func (x *Index) leavesUnmarked(s *store.Snapshot, h Copy) bool {
 	if h.Node == nil || !pair.MachineOf(s.Nodes.Get, h.Node).Paired() {
 		return true

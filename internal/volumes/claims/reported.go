@@ -22,14 +22,15 @@ const maxWrites = 250
 type Request struct {
 	NodeID string
 	Stamps []*skep.VolumeStamp
-	// Superseded is the field of that name of skep.NodeTakeInventory.
+	// Superseded names the Compose services, as PROJECT_SERVICE, whose old images the node must forget.
 	Superseded []string
-	// claims were there before the request was sent, so the report is not older than they are. Each has the ID that
-	// its service had then.
+	// claims are the node's volume claims at the time of the request, so the report is newer than they are. ServiceId is
+	// the ID that each claim's service had at that time.
 	claims    []*skep.VolumeClaim
 	releases  []*skep.VolumeStamp
 	requested uint64
-	// unknownGeneration is above the generations of claims.
+	// unknownGeneration is higher than every generation in claims. A claim with at least this generation is newer than
+	// the request, so the report cannot contradict that claim: see reportPrecedes.
 	unknownGeneration uint64
 }
 
@@ -139,8 +140,9 @@ func editInventory(tx *store.Tx, nodeID string, edit func(*skep.NodeInventory)) 
 	return collection.Inventories().Put(tx, next)
 }
 
-// adopt returns the claims whose volumes n has reported for the first time, or for the first time since their
-// service was created again. From then on, a deletion of the volume is no longer deliberate.
+// adopt returns updated claims for the requested volumes that n has reported: it sets Seen and VolumeId, so that later
+// reports can detect a missing or replaced volume. If the service was created again, adopt also stores the new service
+// ID. A deleted volume then counts as [Missing], and no longer as [Discarded].
 func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim) []*skep.VolumeClaim {
 	var adopted []*skep.VolumeClaim
 	for _, then := range asked {

@@ -21,7 +21,7 @@ func Within(file, dir string) bool {
 // Overlap reports whether two paths have files in common.
 func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
 
-// RestoredData returns the name of the first data of r that t mounts, or "".
+// RestoredData returns the name of the first volume or folder of the restore r that t mounts, or "".
 func RestoredData(s *store.Snapshot, r *skep.VolumeRestore, t *api.Task) string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	for _, d := range r.GetData() {
@@ -57,15 +57,17 @@ func (x *Index) AwaitedRestore(s *store.Snapshot, t *api.Task) string {
 	return x.awaitedProof(s, t)
 }
 
-// awaitedProof returns why t must not start in a restored swarm with backups, or "". A new machine often gets the name
-// and the address of the lost one, and its report may not show whether it has the data.
+// awaitedProof returns why t must wait for a rejoined node to confirm that it has the data, or "". It applies only to a
+// restored swarm with backups. For example, a new machine gets the name and the address of a lost machine. The task must
+// not start there on an empty volume before the backup is restored.
 func (x *Index) awaitedProof(s *store.Snapshot, t *api.Task) string {
 	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
 	if plan == nil || !Possible(t.GetSpec()) {
 		return ""
 	}
 	for _, h := range x.Homes(s, t) {
-		// No report ever ends the doubt about a folder or an unpaired engine, so they wait only until the backups resume.
+		// No report can confirm a folder or a volume on an unpaired engine. Their tasks wait only while the backup
+		// schedule is suspended, as it is after a restore of the swarm.
 		waits := plan.GetSchedule().GetSuspended() || h.Claim.Seen && !isBind(h.Claim.Source)
 		unproven := h.State == Unconfirmed && !h.verified
 		if waits && unproven && FromBackup(h.Claim) && h.rejoined() {

@@ -48,7 +48,7 @@ func canStart(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	return fit.Available(n) && model.Suits(n, t.GetSpec()) && RoomFor(s, n, t) != NoRoom
 }
 
-// leaves returns when o frees its room for t.
+// leaves returns the stage at which the task o frees its room for t, or NoRoom if o stays.
 func leaves(o, t *api.Task) Room {
 	switch {
 	case stopping(o):

@@ -39,8 +39,9 @@ func LastRuns(s *store.Snapshot) []*api.Task {
 	})
 }
 
-// Seeds returns the claims that the slot of t lacks because t has exited or its node is down. A job or a
-// migration gets none if it can follow another claim.
+// Seeds returns the first claims for the slot of t, a task from [LastRuns], in a swarm that has never had claims. This
+// covers the tasks that have exited or whose node is down. A task that runs only once, such as a job or a database
+// migration, gets no claim if it can follow another claim.
 func (x *Index) Seeds(s *store.Snapshot, t *api.Task, now time.Time) Writes {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	_, nodeExists := s.Nodes.Get(t.GetNodeId())

@@ -21,7 +21,8 @@ const (
 	Missing
 	// Replaced means that the node has another volume of that name.
 	Replaced
-	// Outdated means that the slot had left this copy before the swarm was restored, and the later one is not reported.
+	// Outdated means that the slot had left this copy before the swarm was restored, and no node reports the newer copy.
+	// Listings also show [SupersededByMove] and [MarkedAsLeft] as "outdated", but no slot claims those copies.
 	Outdated
 	// Ambiguous means that another node has a copy that may be the current one just as well.
 	Ambiguous
@@ -63,8 +64,8 @@ const (
 	startsEmpty
 	// waitsIfHeld lets the policy decide whether the task starts without its data.
 	waitsIfHeld
-	// waitsUnlessMove also holds the task under the default policy, which accepts an empty volume when a node fails,
-	// but no guess among several copies.
+	// waitsUnlessMove makes the task wait unless its service has explicitly chosen the policy leave-behind. The default
+	// policy accepts an empty volume when a node fails, but does not guess among several copies.
 	waitsUnlessMove
 	// noClaim means that the copy neither attracts nor repels a task.
 	noClaim
@@ -86,9 +87,9 @@ const (
 type deletion int
 
 const (
-	// refused applies to a copy that a slot claims, and to one that no longer exists.
+	// refused means that the copy cannot be deleted: a slot claims the copy, or it no longer exists.
 	refused deletion = iota
-	// safeOnceArrived costs nothing while a node confirms that it has the moved data.
+	// safeOnceArrived means that deletion loses nothing while another node confirms that it has the moved data.
 	safeOnceArrived
 	// losesWrites needs the operator's consent.
 	losesWrites

@@ -66,7 +66,8 @@ func doubts(s *store.Snapshot) []func(*store.Tx) error {
 	return writes
 }
 
-// withLastDescendants notes in the record of each move which copy is the last one known to have its data.
+// withLastDescendants stores the generation of the slot's current claim in the record of each copy that a move has
+// superseded. That generation is the last one known to include the moved data: see descentForgotten.
 func withLastDescendants(s *store.Snapshot) (*store.Snapshot, error) {
 	x := NewIndex(s)
 	for _, record := range x.records() {

@@ -14,8 +14,9 @@ import (
 
 // This file has the events in which a move or a restore brings data to a node.
 
-// Moved moves claims to n, which has a copy of their data from m. Each leaves a record of its outdated copy, unless its
-// data is on a network share. A claim to a volume whose ID m lacks gets that from the next report.
+// Moved returns the writes that reassign claims to n, to which the move m has copied their data. Each old copy gets a
+// record, unless the data is on a network share. If m lacks the ID of a new volume, the next report adds the ID to the
+// claim.
 func (x *Index) Moved(s *store.Snapshot, m *skep.VolumeMove, moved []*skep.VolumeClaim, n *api.Node, now time.Time) Writes {
 	var w Writes
 	for _, record := range x.records() {
@@ -82,15 +83,16 @@ func (x *Index) Restored(
 	return w
 }
 
-// staysAway reports whether a restore brings data back for other replicas only, and not for the one that has left it.
+// staysAway reports whether a restore covers other replicas of the record's service, but not the record's own slot,
+// which still has a claim. The record of that slot's abandoned copy must then stay.
 func (x *Index) staysAway(record *skep.VolumeClaim, restored []*skep.VolumeClaim) bool {
 	sameService := func(c *skep.VolumeClaim) bool { return c.Service == record.Service }
 	sameSlot := func(c *skep.VolumeClaim) bool { return sameService(c) && c.Slot == record.Slot }
 	return x.current(record) != nil && slices.ContainsFunc(restored, sameService) && !slices.ContainsFunc(restored, sameSlot)
 }
 
-// coversMovedCopy reports whether c is the copy that a move has left before a snapshot of its data was made, so that
-// the snapshot has all of its writes.
+// coversMovedCopy reports whether a snapshot has all writes of c: a move has superseded c, and the snapshot was made
+// afterwards on another node.
 func coversMovedCopy(snapshot *skep.BackupSnapshot, c Copy) bool {
 	madeElsewhere := snapshot.GetHostname() != c.Claim.Hostname
 	return c.State == SupersededByMove && madeElsewhere && snapshot.GetTime().AsTime().After(c.Claim.Since.AsTime())

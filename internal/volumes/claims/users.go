@@ -96,8 +96,9 @@ func (x *Index) ClaimsOf(s *store.Snapshot, svc *api.Service) []Copy {
 	return copies
 }
 
-// Sibling returns the claim of another replica to m if the slot of t has no copy of its own, preferably one on the node
-// of t. That may be a replica of a service that svc replaces. The result is zero otherwise.
+// Sibling returns another replica's claim to m, preferably on the node of t. If several replicas of svc mount the same
+// name, the replicas of any other service count too, whether that service exists or was removed. The result is zero if t
+// belongs to a job, if a claim already places m for its slot, or if there is no such replica.
 func (x *Index) Sibling(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Copy {
 	home, claimed := x.claimed(s, svc, t, m)
 	hasOwnPlace := claimed && (follows(svc, m) || home.Claim.Slot == t.GetSlot())

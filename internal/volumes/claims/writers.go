@@ -35,8 +35,12 @@ func (w *TaskWriter) String() string {
 		DataName(w.Data), state.NodeName(w.Node), w.TaskID)
 }
 
-// EarlierWriter returns a container that must stop before t starts on n, or nil. That is one of its slot that was told to
-// stop, of a removed service, or of a task that the swarm no longer has. Other services and replicas share the data.
+// EarlierWriter returns a container that can write to the data of t and must stop before t starts on n, or nil. For
+// example, the old container of a database is still flushing its files when the new task is ready.
+//
+// t waits for a stopping task of its own slot, a replica of its service that was scaled away, a task of a removed
+// service, and a task that the swarm no longer has. It does not wait for other services or replicas, which share the
+// data on purpose.
 func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *TaskWriter {
 	if model.NodeLost(n) || !Possible(t.GetSpec()) {
 		return nil
@@ -100,9 +104,10 @@ func (x *Index) EarlierWriterAnywhere(s *store.Snapshot, t *api.Task) *TaskWrite
 // stopMargin is the time that an engine needs, beyond the grace period, to learn that it must stop a container and to kill it.
 const stopMargin = 5 * time.Second
 
-// UnknownWriter returns the place of some data of t to which a container may write that neither a status nor a report
-// shows, and until when. The time is zero if there is none. A restored swarm lacks the tasks that started after its backup,
-// and an engine begins to stop them when it reconnects, which updates its node.
+// UnknownWriter returns a home of t to which an unknown container may still write, and until when. The time is zero if
+// there is none. A restored swarm lacks the tasks that started after its state was saved. An engine begins to stop those
+// tasks when it reconnects, so the deadline is the node's last update, which a reconnect causes, plus the grace period
+// and stopMargin.
 func (x *Index) UnknownWriter(s *store.Snapshot, t *api.Task) (_ Home, until time.Time) {
 	if !Possible(t.GetSpec()) {
 		return Home{}, time.Time{}
@@ -119,7 +124,9 @@ func (x *Index) UnknownWriter(s *store.Snapshot, t *api.Task) (_ Home, until tim
 	return Home{}, time.Time{}
 }
 
-// precedes reports whether t takes the place of o. The old task of a start-first update is still wanted.
+// precedes reports whether the task o must stop before t starts, if both write to the same data. That is true for a task
+// of any removed service, and for a stopping task of the service of t that has the same slot or was scaled away. It is
+// false for the old task of a start-first update, which is still wanted.
 func precedes(s *store.Snapshot, o, t *api.Task) bool {
 	if _, exists := s.Services.Get(o.GetServiceId()); !exists {
 		return true
@@ -166,7 +173,7 @@ func (x *Index) writersByReport(n *api.Node, m Mount) []*TaskWriter {
 	if stored.Report.ContainersComplete {
 		return writers
 	}
-	// The other users of the volume may write to it too.
+	// The report's list of containers is incomplete, so every other task that mounts the volume counts as a writer.
 	for _, id := range x.Volume(n.GetId(), name).GetTaskIds() {
 		if !described[id] {
 			described[id] = true

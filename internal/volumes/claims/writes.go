@@ -13,7 +13,7 @@ import (
 // Writes are the changes to claims and records that an event calls for. Only this package computes them.
 type Writes struct {
 	put []*skep.VolumeClaim
-	// remove holds claims and records that may not be stored. They are deleted before put is written.
+	// remove has the claims and records to delete before put is written. Some of them might not exist in the store.
 	remove []*skep.VolumeClaim
 	// releases holds the stamps that each node is to write, by node ID. Only [Writes.Apply] stores them.
 	releases map[string][]*skep.VolumeStamp
@@ -61,7 +61,8 @@ func (w Writes) Apply(tx *store.Tx) error {
 	return nil
 }
 
-// withReleases keeps the latest releases, because a node that cannot write its records never takes any.
+// withReleases appends to the stamps of released claims that a node has yet to write. It keeps only the latest 1000,
+// because the list would grow forever on a node that cannot write its marks.
 func withReleases(pending, added []*skep.VolumeStamp) []*skep.VolumeStamp {
 	const limit = 1000
 	all := slices.Concat(pending, added)
