@@ -106,7 +106,7 @@ func (a *app) scaleService(ctx context.Context, control api.ControlClient, g sca
 	}
 	spec := proto.CloneOf(s.Spec)
 	spec.GetReplicated().Replicas = g.replicas
-	if g.replicas > s.Spec.GetReplicated().GetReplicas() && claims.Tracked(s) {
+	if g.replicas > s.Spec.GetReplicated().GetReplicas() && claims.HasLocalData(s) {
 		return a.replaceSpec(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
 	}
 	return updateService(ctx, control, s, spec, api.UpdateServiceRequest_NONE)

@@ -45,7 +45,7 @@ func neededNodes(s *store.Snapshot, t *api.Task) []*api.Node {
 			return []*api.Node{n}
 		}
 	}
-	if claims.Possible(t.GetSpec()) {
+	if claims.MayHaveLocalData(t.GetSpec()) {
 		if homes := claims.NewIndex(s).Homes(s, t); len(homes) > 0 && homes[0].Held {
 			return []*api.Node{homes[0].Node}
 		}

@@ -51,5 +51,5 @@ func (h *check) explainDrains() {
 // staysAnyway reports whether svc would wait for its machine even if another one could run its image.
 func (h *check) staysAnyway(svc *api.Service) bool {
 	s := h.Snapshot
-	return claims.Tracked(svc) && claims.Holds(s, svc) || placement.New(s, claims.NewIndex(s)).TieOf(svc).Waits
+	return claims.HasLocalData(svc) && claims.WaitsForData(s, svc) || placement.New(s, claims.NewIndex(s)).TieOf(svc).Waits
 }

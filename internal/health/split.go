@@ -20,7 +20,7 @@ func splitVolumes(s *store.Snapshot, listed []*skep.VolumeClaim) []finding {
 	first, reported := map[projectVolume]*skep.VolumeClaim{}, map[projectVolume]bool{}
 	for _, c := range slices.SortedStableFunc(slices.Values(listed), func(a, b *skep.VolumeClaim) int { return cmp.Compare(a.Slot, b.Slot) }) {
 		svc, _ := s.Services.Named(c.Service)
-		if !claims.InUse(c) || !claims.Linkable(svc) || !claims.Holds(s, svc) {
+		if !claims.InUse(c) || !claims.Linkable(svc) || !claims.WaitsForData(s, svc) {
 			continue
 		}
 		volume := projectVolume{claims.StackOf(svc), c.Source}

@@ -19,7 +19,7 @@ func (h *check) checkWriters() {
 	}
 	x := claims.NewIndex(s)
 	for svc := range s.Services.All() {
-		if !claims.Tracked(svc) || mayOverlap(svc) {
+		if !claims.HasLocalData(svc) || mayOverlap(svc) {
 			continue
 		}
 		for _, writers := range x.DoubleWriters(s, svc) {

@@ -23,7 +23,7 @@ func (p *planner) checkAnonymousData(stopped []*api.Task) {
 			continue
 		}
 		// Replicas do not share such a volume, so a service with several cannot depend on one.
-		isDispensable := !claims.Single(svc) || state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
+		isDispensable := !claims.HasOneReplica(svc) || state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
 		volumes, _ := unnamed.AnonymousOf(p.s, p.index, t)
 		for _, v := range volumes {
 			if !v.HasData {

@@ -82,7 +82,7 @@ func (v *survey) movedSinceBackup(svc *api.Service, from string) string {
 	}
 	// A move stores the pin after the time that it records, so only a forgotten one is later.
 	to, latest := "", mounts.RecordedAt(v.s, svc)
-	for _, n := range v.index.ReportingNodes(v.s) {
+	for _, n := range v.index.NodesWithInventory(v.s) {
 		if arrived := v.index.ArrivedAt(n.Id, store.NameOf(svc)); arrived.After(latest) {
 			to, latest = n.Id, arrived
 		}

@@ -204,7 +204,7 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wa
 // unmarkedAtSource waits for the source to note that its copies are outdated. A swarm that is restored there then waits
 // for the current copy.
 func unmarkedAtSource(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
-	if len(m.Volumes) == 0 || v.index.CopiesMarkedAsLeft(m.From.NodeId) {
+	if len(m.Volumes) == 0 || v.index.AllMovedCopiesMarked(m.From.NodeId) {
 		return operation.Wait{}
 	}
 	if operation.Unreachable(v.s, m.From) != nil || d.Expired(m.PhaseSince.AsTime(), sourcePatience) {

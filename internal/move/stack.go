@@ -180,7 +180,7 @@ func (p *planner) warnOfStack(to *skep.MoveEndpoint) {
 		switch name := store.NameOf(svc); {
 		case p.isPlanned(name):
 			p.warnOfProxy(svc, to)
-		case claims.Single(svc) && p.runsElsewhere(svc, to.NodeId) && len(p.plan.Obstacles) == 0:
+		case claims.HasOneReplica(svc) && p.runsElsewhere(svc, to.NodeId) && len(p.plan.Obstacles) == 0:
 			p.warn("service %s stays where it is, because it has no data and the scheduler ranks the nodes for it: "+
 				"to move it, give it the constraint node.hostname==%s", name, to.Hostname)
 		}

@@ -77,7 +77,7 @@ func (w Swarm) originOf(svc *api.Service) *api.Service {
 func (w Swarm) heldData(stack string) map[string][]*skep.VolumeClaim {
 	held := map[string][]*skep.VolumeClaim{}
 	for _, svc := range w.Services(stack) {
-		if !claims.Possible(svc.Spec.GetTask()) || !claims.Holds(w.s, svc) || !w.shouldRun(svc) {
+		if !claims.MayHaveLocalData(svc.Spec.GetTask()) || !claims.WaitsForData(w.s, svc) || !w.shouldRun(svc) {
 			continue
 		}
 		for _, c := range w.claims.ClaimsOf(w.s, svc) {

@@ -56,7 +56,7 @@ func (w Swarm) wasPlacedByOwner(svc *api.Service) bool {
 	if hasOwnPin || slices.ContainsFunc(svc.Spec.Task.GetPlacement().GetConstraints(), isOwnConstraint) {
 		return true
 	}
-	return slices.ContainsFunc(w.claims.ClaimsOf(w.s, svc), claims.Copy.WasBrought)
+	return slices.ContainsFunc(w.claims.ClaimsOf(w.s, svc), claims.Copy.HasStoredDataID)
 }
 
 // WaitingFor returns the names of the services of a stack that have no data or pin of their own, and that wait for a

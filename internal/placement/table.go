@@ -172,7 +172,7 @@ func (w Swarm) factsOf(svc *api.Service, t *api.Task) (facts, Decision) {
 		d.Uses = w.HostUses(svc)
 	}
 	hasLabel := state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
-	hasGivenUpData := m.released && claims.Tracked(svc) // with another claim, it would be placed otherwise
+	hasGivenUpData := m.released && claims.HasLocalData(svc) // with another claim, it would be placed otherwise
 	released := hasLabel || hasGivenUpData
 	return facts{hasMachine: true, usesHost: len(d.Uses) > 0, released: released}, d
 }
@@ -181,7 +181,7 @@ func (w Swarm) isPlacedOtherwise(svc *api.Service, t *api.Task) bool {
 	if !IsSingle(svc.GetSpec()) || hasOwnPlacement(svc, t.GetSpec()) {
 		return true
 	}
-	return claims.Possible(t.GetSpec()) && len(w.claims.Homes(w.s, t)) > 0
+	return claims.MayHaveLocalData(t.GetSpec()) && len(w.claims.Homes(w.s, t)) > 0
 }
 
 // hasOwnPlacement reports whether a task of svc has a pin, or its owner has said how to rank the nodes.

@@ -53,7 +53,7 @@ func evictionWarnings(
 	svc, _ := s.Services.Get(t.GetServiceId())
 	n, _ := s.Nodes.Get(t.GetNodeId())
 	service, node, mounts := store.NameOf(svc), state.NodeName(n), index.Mounts(s, svc, t)
-	held := len(mounts) > 0 && claims.Holds(s, svc)
+	held := len(mounts) > 0 && claims.WaitsForData(s, svc)
 	restart := svc.GetSpec().GetTask().GetRestart()
 	replaced := restart == nil || restart.GetCondition() != api.RestartPolicy_NONE || model.Job(svc.GetSpec())
 	hasAlternative := claims.CanLeave(s, svc, n.GetId())
@@ -85,7 +85,7 @@ func evictionWarnings(
 		warnings = append(warnings, site.DrainWarnings(s, svc, n)...)
 	}
 	switch {
-	case !moves || !claims.Single(svc):
+	case !moves || !claims.HasOneReplica(svc):
 	case r.GetRemove() || n.GetStatus().GetState() != api.NodeStatus_READY:
 		warnings = append(warnings, fmt.Sprintf("the only replica of service %s may still be running on %s when its "+
 			"replacement starts", service, node))
@@ -133,7 +133,7 @@ func removalWarnings(s *store.Snapshot, n *api.Node) []string {
 			outcome = "it was restored from a backup, so only later writes are lost with the node"
 		case claims.StateOf(c).Left():
 			outcome = "it was left behind earlier; copy what you need, then run 'swarmctl volume release'"
-		case claims.Holds(s, svc):
+		case claims.WaitsForData(s, svc):
 			outcome = "tasks wait until the machine joins again or you run 'swarmctl volume release', " +
 				"because the local-data policy is hold"
 		}
@@ -157,7 +157,7 @@ func rebalanceWarnings(s *store.Snapshot, reporter *orchestrator.MoveReporter, m
 			warnings = append(warnings, fmt.Sprintf("%s.%d leaves %s behind on %s",
 				store.NameOf(svc), move.Task.GetSlot(), claims.Names(mounts, n), state.NodeName(n)))
 		}
-		if claims.Single(svc) && reporter.StartsFirst(move.Task) {
+		if claims.HasOneReplica(svc) && reporter.StartsFirst(move.Task) {
 			warnings = append(warnings, twoCopies(svc))
 		}
 	}

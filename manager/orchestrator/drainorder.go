@@ -42,7 +42,7 @@ func (p *planner) ownStage(svc *api.Service, t *api.Task) drainStage {
 	switch {
 	case model.IsGlobal(svc.GetSpec()):
 		return stageGlobal
-	case claims.Holds(p.s, svc) && len(p.claims.Mounts(p.s, svc, t)) > 0, p.staysWithHost(svc):
+	case claims.WaitsForData(p.s, svc) && len(p.claims.Mounts(p.s, svc, t)) > 0, p.staysWithHost(svc):
 		return stageHeld
 	}
 	return stageMovable

@@ -172,7 +172,7 @@ func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
 			return "it is stop-first, and " + state.MinAvailableLabel + " lets no replica stop"
 		}
 	}
-	if claims.Holds(p.s, svc) && len(claims.Group(claims.Project(p.s, svc), svc)) > 0 {
+	if claims.WaitsForData(p.s, svc) && len(claims.Group(claims.Project(p.s, svc), svc)) > 0 {
 		return "its tasks share a volume with others; 'swarmctl volume move' moves them together"
 	}
 	if localData {

@@ -40,7 +40,7 @@ func (p *planner) moveOverlaps(svc *api.Service, t *api.Task) bool {
 
 // tiedToNode reports whether the replacement of t can run on no other node.
 func (p *planner) tiedToNode(svc *api.Service, t *api.Task) bool {
-	if claims.Holds(p.s, svc) && len(p.claims.Homes(p.s, t)) > 0 {
+	if claims.WaitsForData(p.s, svc) && len(p.claims.Homes(p.s, t)) > 0 {
 		return true
 	}
 	if p.waitsForItsMachine(svc) {
@@ -124,7 +124,7 @@ func (p *planner) startFirstDeadlocks(svc *api.Service) func(slotID) bool {
 // even if another node has room.
 func (p *planner) keepsSuccessorFromItsNode(svc *api.Service, old *api.Task) bool {
 	spec, n := svc.GetSpec().GetTask(), p.nodeOf(old)
-	numbered, hasOwnNode := old.GetSlot() > 0, claims.Possible(spec) || placement.IsSingle(svc.GetSpec())
+	numbered, hasOwnNode := old.GetSlot() > 0, claims.MayHaveLocalData(spec) || placement.IsSingle(svc.GetSpec())
 	if !numbered || !hasOwnNode || !keepsRoom(old) || !accepts(n, spec) {
 		return false
 	}

@@ -117,7 +117,7 @@ type candidate struct {
 func (p *planner) surplus(svc *api.Service, keep uint64) []uint64 {
 	candidates := p.candidates(svc) // sorted below so that the ones to keep come first
 	hasData := len(p.claims.Mounts(p.s, svc, claims.FirstTask(svc))) > 0
-	held := hasData && claims.Holds(p.s, svc)
+	held := hasData && claims.WaitsForData(p.s, svc)
 	slices.SortFunc(candidates, func(a, b candidate) int {
 		if held || a.health == b.health {
 			return cmp.Compare(a.slot, b.slot)

@@ -194,7 +194,7 @@ func (p *planner) couldRun(n *api.Node, t *api.Task, gone ...*api.Task) bool {
 	}
 	svc, _ := p.s.Services.Get(t.GetServiceId())
 	elsewhere := func(h claims.Home) bool { return h.NodeID() != n.GetId() }
-	if claims.Holds(p.s, svc) && slices.ContainsFunc(p.claims.Homes(p.s, t), elsewhere) {
+	if claims.WaitsForData(p.s, svc) && slices.ContainsFunc(p.claims.Homes(p.s, t), elsewhere) {
 		return false
 	}
 	return fit.Admits(n, t, slices.DeleteFunc(p.holders(n), func(o *api.Task) bool { return slices.Contains(gone, o) }))
@@ -203,7 +203,7 @@ func (p *planner) couldRun(n *api.Node, t *api.Task, gone ...*api.Task) bool {
 // dataProblem returns why the update would leave a working slot waiting for its data for ever, or "".
 func (u *updater) dataProblem() string {
 	spec := u.svc.GetSpec().GetTask()
-	if len(spec.GetPlacement().GetConstraints()) == 0 || !claims.Possible(spec) || !claims.Holds(u.s, u.svc) {
+	if len(spec.GetPlacement().GetConstraints()) == 0 || !claims.MayHaveLocalData(spec) || !claims.WaitsForData(u.s, u.svc) {
 		return ""
 	}
 	for _, at := range u.r.nextSlots(u.r.todo()) {

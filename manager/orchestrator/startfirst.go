@@ -75,5 +75,5 @@ func (p *planner) requeueHandovers(node string) {
 // blocksHandover reports whether cur is a start-first replacement with a new reason to be pending.
 func blocksHandover(prev, cur *api.Task) bool {
 	changed := prev.GetStatus().GetErr() != cur.GetStatus().GetErr()
-	return changed && unplaceable(cur) && claims.Possible(cur.GetSpec())
+	return changed && unplaceable(cur) && claims.MayHaveLocalData(cur.GetSpec())
 }

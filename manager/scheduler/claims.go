@@ -55,13 +55,13 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		prev, _ := c.Old.(*api.Task)
 		cur, _ := c.New.(*api.Task)
 		unchanged := holds(prev) == holds(cur) && active(prev) == active(cur) && leaving(prev) == leaving(cur)
-		if t := cmp.Or(cur, prev); claims.Possible(t.GetSpec()) && !unchanged {
+		if t := cmp.Or(cur, prev); claims.MayHaveLocalData(t.GetSpec()) && !unchanged {
 			dirty(slotKey(t))
 		}
-		if prepared(cur) && !prepared(prev) && claims.Possible(cur.GetSpec()) {
+		if prepared(cur) && !prepared(prev) && claims.MayHaveLocalData(cur.GetSpec()) {
 			dirty(key{data: dataKey{op: sightTask, id: cur.GetId()}})
 		}
-		if containerStopped(prev, cur) && claims.Possible(prev.GetSpec()) {
+		if containerStopped(prev, cur) && claims.MayHaveLocalData(prev.GetSpec()) {
 			dirty(key{data: dataKey{op: stopOnNode, id: prev.GetNodeId()}})
 		}
 		// Room on one node can end the wait for a container on another: the task no longer goes just anywhere.
@@ -89,7 +89,7 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		if prev != nil && (gainsPolicy || listedPaths(prev) != listedPaths(cur)) { // more bind mounts may count from now on
 			dirty(key{data: dataKey{op: claimService, id: c.ID()}})
 		}
-		if prev == nil && claims.Possible(cur.GetSpec().GetTask()) || listedPaths(prev) != listedPaths(cur) {
+		if prev == nil && claims.MayHaveLocalData(cur.GetSpec().GetTask()) || listedPaths(prev) != listedPaths(cur) {
 			dirty(key{data: dataKey{op: dropNeedless}})
 		}
 	}
@@ -112,7 +112,7 @@ func listedPaths(svc *api.Service) string {
 // unclaimedKeys marks the slots whose claims or host names are missing or wrong, as after an upgrade or a takeover.
 func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 	for t := range snap.Tasks.All() {
-		if !holds(t) || !claims.Possible(t.GetSpec()) {
+		if !holds(t) || !claims.MayHaveLocalData(t.GetSpec()) {
 			continue
 		}
 		if len(s.claims.SlotChanged(snap, t.GetServiceId(), t.GetSlot(), s.now).Claims()) > 0 {
@@ -170,7 +170,7 @@ func (p *planner) planData(k key) {
 		p.claims.Seeds(p.s, t, p.env.Now).Plan(p.s, p.out)
 	case claimNode:
 		for t := range p.s.TasksOn(d.id) {
-			if holds(t) && claims.Possible(t.GetSpec()) {
+			if holds(t) && claims.MayHaveLocalData(t.GetSpec()) {
 				p.out.Again(slotKey(t))
 			}
 		}
@@ -191,7 +191,7 @@ func (p *planner) planData(k key) {
 
 // claim records the local data of t in the transaction that assigns it.
 func (p *planner) claim(t *api.Task) {
-	if claims.Possible(t.GetSpec()) {
+	if claims.MayHaveLocalData(t.GetSpec()) {
 		p.claims.Placed(p.s, t, p.env.Now).Plan(p.s, p.out)
 	}
 }

@@ -22,7 +22,7 @@ import (
 // then the machine that the table of package placement has decided on, or else that of the project.
 func (p *planner) routeWithLinked(t *api.Task, d *requirements, decided placement.Decision) route {
 	svc, _ := p.s.Services.Get(t.GetServiceId())
-	if !claims.Possible(t.GetSpec()) || !claims.Linkable(svc) {
+	if !claims.MayHaveLocalData(t.GetSpec()) || !claims.Linkable(svc) {
 		return route{}
 	}
 	declared := p.declaredServices(claims.StackOf(svc))

@@ -36,7 +36,7 @@ func (p *planner) avoidOutdated(t *api.Task, d *requirements, r route) route {
 
 // dataObstacle returns why the preassigned task t must not start on its node, or "".
 func (p *planner) dataObstacle(t *api.Task) string {
-	if !claims.Possible(t.GetSpec()) {
+	if !claims.MayHaveLocalData(t.GetSpec()) {
 		return ""
 	}
 	for _, h := range p.claims.OutdatedFor(p.s, t) {

@@ -15,7 +15,7 @@ func restoredImageKeys(c store.Change, dirty func(key)) {
 	var maySettle bool
 	switch o := c.New.(type) {
 	case *api.Task:
-		maySettle = o.GetStatus().GetState() >= api.TaskState_RUNNING && claims.Possible(o.GetSpec())
+		maySettle = o.GetStatus().GetState() >= api.TaskState_RUNNING && claims.MayHaveLocalData(o.GetSpec())
 	case *api.Resource:
 		maySettle = o.GetKind() == state.InventoryKind
 	case nil:

@@ -78,7 +78,7 @@ func (p *planner) steerParked(k key) {
 // steered reports whether the node of t depends on more than its class: on its data, its predecessor, its port or
 // its project.
 func steered(t *api.Task) bool {
-	return claims.Possible(t.GetSpec()) || needsPredecessorsRoom(t) || hasFixedHostPort(t) || placement.Concerns(t)
+	return claims.MayHaveLocalData(t.GetSpec()) || needsPredecessorsRoom(t) || hasFixedHostPort(t) || placement.Concerns(t)
 }
 
 // steer assigns a pending task to the node with its data, or parks it there. It also places a staged task.

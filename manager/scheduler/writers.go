@@ -11,7 +11,7 @@ import (
 // earlierWriter returns the container that keeps t from taking the route r, or nil. A task with desired state READY
 // may be prepared meanwhile, because the orchestrator applies the same rule before it starts one.
 func (p *planner) earlierWriter(t *api.Task, r route) *claims.TaskWriter {
-	if r.waitFor != "" || t.GetDesiredState() < api.TaskState_RUNNING || !claims.Possible(t.GetSpec()) {
+	if r.waitFor != "" || t.GetDesiredState() < api.TaskState_RUNNING || !claims.MayHaveLocalData(t.GetSpec()) {
 		return nil
 	}
 	if r.to != nil {
@@ -55,7 +55,7 @@ func (p *planner) confirmStop(nodeID string) {
 func (p *planner) holdsBackDataTask(nodeID string) bool {
 	for t := range p.s.TasksOn(nodeID) {
 		heldBack := t.GetDesiredState() < api.TaskState_RUNNING || pending(t)
-		if heldBack && claims.Guarded(p.s, t) {
+		if heldBack && claims.MayWaitForWriter(p.s, t) {
 			return true
 		}
 	}

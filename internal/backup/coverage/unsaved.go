@@ -145,7 +145,7 @@ func (t taskMounts) unsaved(m *skep.WritableMount) *Item {
 	case !claims.IsLocalVolume(declared):
 		i.Name = declared.GetSource()
 		t.judgeRemote(i, declared)
-	case claims.Lasts(t.svc, t.task, declared):
+	case claims.HasStableSource(t.svc, t.task, declared):
 		return nil
 	default:
 		t.judgeTemporary(i, m)

@@ -166,7 +166,7 @@ func (p step) whilePinning(r *skep.VolumeRestore) {
 func (p step) whileConfirming(r *skep.VolumeRestore) {
 	// The scheduler does not hold back a task that only reads a folder, so it may still see the replaced one.
 	readsOld := func(t *api.Task) bool {
-		return !claims.Possible(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
+		return !claims.MayHaveLocalData(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
 	}
 	waiting := arrival(p.Snapshot, r, &p.Deadlines)
 	if p.stop(r, readsOld) {
@@ -194,7 +194,7 @@ func (p step) endOnceOver(r *skep.VolumeRestore, waiting operation.Wait) {
 }
 
 // usesLocalData is also true for a task that only reads: it would keep the replaced files open.
-func usesLocalData(t *api.Task) bool { return claims.Possible(t.GetSpec()) }
+func usesLocalData(t *api.Task) bool { return claims.MayHaveLocalData(t.GetSpec()) }
 
 // stop stops the selected tasks that mount the data, each after those that depend on it. It reports whether any has yet
 // to end on a node that is up.

@@ -44,7 +44,7 @@ func explainDisconnected(now time.Time, s *store.Snapshot, x *claims.Index, t *a
 	default:
 		e.Verdict += "The task is kept until another node can run its replacement."
 	}
-	if claims.Possible(t.GetSpec()) {
+	if claims.MayHaveLocalData(t.GetSpec()) {
 		if homes := x.Homes(s, t); len(homes) > 0 && homes[0].Held {
 			e.Next = WithRestore(s, homes[0].Claim, now, e.Next)
 		}

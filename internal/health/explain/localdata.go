@@ -38,7 +38,7 @@ func explainLocalData(
 		}
 		return true
 	}
-	if !claims.Possible(t.GetSpec()) {
+	if !claims.MayHaveLocalData(t.GetSpec()) {
 		return false
 	}
 	if explainLaterImage(s, x, t, e) {

@@ -14,7 +14,7 @@ import (
 
 // explainWriter explains a task that waits for an earlier container to let go of its data. It returns false for other tasks.
 func (x *Explainer) explainWriter(t *api.Task, e *skep.TaskExplanation) bool {
-	if !claims.Possible(t.GetSpec()) {
+	if !claims.MayHaveLocalData(t.GetSpec()) {
 		return false
 	}
 	w := x.awaitedWriter(t)

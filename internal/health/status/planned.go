@@ -44,7 +44,7 @@ func awaitsPredecessor(now time.Time, s *store.Snapshot, t *api.Task) bool {
 		if !model.Terminal(old.GetStatus().GetState()) {
 			return true
 		}
-		if claims.Possible(t.GetSpec()) && now.Sub(model.StateChangedAt(old)) < reportDelay {
+		if claims.MayHaveLocalData(t.GetSpec()) && now.Sub(model.StateChangedAt(old)) < reportDelay {
 			return true
 		}
 	}

@@ -110,7 +110,7 @@ func (p *process) follow(ctx context.Context) error {
 			}
 		case id := <-p.server.refusedBy:
 			if t := p.tasks[id]; t != nil {
-				t.doubt(time.Now())
+				t.recheckListeners(time.Now())
 			}
 		case <-time.After(wait):
 		}

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// startPatience is the longest time for which the ports of a created container are refused while the container has
+	// startTimeout is the longest time for which the ports of a created container are refused while the container has
 	// not started. An update creates the new container while the old container is still stopping.
-	startPatience = 10 * time.Minute
+	startTimeout = 10 * time.Minute
 	// The interval at which a task's sockets are read is a tenth of the task's age, within these limits.
 	minLookInterval, maxLookInterval = 100 * time.Millisecond, 30 * time.Second
 
@@ -64,10 +64,10 @@ type task struct {
 	problem error
 }
 
-func (t *task) isAbandoned(now time.Time) bool { return !t.runs && now.Sub(t.since) > startPatience }
+func (t *task) isAbandoned(now time.Time) bool { return !t.runs && now.Sub(t.since) > startTimeout }
 
-// doubt makes watchListeners read the task's sockets again soon. It is called when the task has refused a visitor.
-func (t *task) doubt(now time.Time) { t.since, t.isRouted = now, false }
+// recheckListeners makes watchListeners read the task's sockets again soon. It is called when the task has refused a visitor.
+func (t *task) recheckListeners(now time.Time) { t.since, t.isRouted = now, false }
 
 // watchListeners reads the task's sockets if that is due, and returns the time until it is due again. No event says when
 // a program begins to listen.

@@ -147,7 +147,7 @@ func (s serviceTranslator) backUp(folders []string) {
 func isLocal(v spec.VolumeConfig) bool {
 	options := &api.Mount_VolumeOptions{DriverConfig: &api.Driver{Name: v.Driver, Options: v.DriverOpts}}
 	c := &api.ContainerSpec{Mounts: []*api.Mount{{Type: api.Mount_VOLUME, Source: "named", VolumeOptions: options}}}
-	onDisk := claims.Possible(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}})
+	onDisk := claims.MayHaveLocalData(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}})
 	return onDisk || v.DriverOpts["type"] == "tmpfs"
 }
 

@@ -101,7 +101,7 @@ func (s *simulation) underCompose(svc *api.Service) (found []claims.ComposeFindi
 	}
 	for _, t := range tasks {
 		chosen := s.index().NodeFor(after, t)
-		for _, n := range s.index().ReportingNodes(after) {
+		for _, n := range s.index().NodesWithInventory(after) {
 			// Nothing ties a new service to the node that the simulation has chosen.
 			mayGoThere := !existed && model.MeetsConstraints(n, t.GetSpec().GetPlacement())
 			if n.GetId() != chosen.GetId() && !mayGoThere {

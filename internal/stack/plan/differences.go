@@ -69,7 +69,7 @@ func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	tag, digest, _ := strings.Cut(after.GetImage(), "@")
 	written := svc.GetSpec().GetAnnotations().GetLabels()[compose.ImageLabel]
 	moved := tag == oldTag && oldDigest != "" && digest != "" && digest != oldDigest && !strings.Contains(written, "@")
-	if moved && !state.IsShipped(tag) && claims.Tracked(svc) && !model.Job(svc.GetSpec()) {
+	if moved && !state.IsShipped(tag) && claims.HasLocalData(svc) && !model.Job(svc.GetSpec()) {
 		remark.Add(c, remark.Remark{
 			Code: remark.MovedTag,
 			Text: "the tag " + tag + " now names another image, which will run on the existing data",

@@ -81,7 +81,7 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 			}
 			return fmt.Sprintf("the update is start-first: two tasks share %s until the old one has stopped",
 				claims.Names(shared, n))
-		case !claims.Single(svc):
+		case !claims.HasOneReplica(svc):
 		case model.NodeLost(n):
 			return fmt.Sprintf(
 				"node %s is down: the only replica may still be running there when its replacement starts",

@@ -42,7 +42,7 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 			state.NodeName(c.node), c.request.To, c.target, err.Error(), escape.Argument(c.lossName(c.service)))
 	}
 	x := claims.NewIndex(p.Before)
-	for _, n := range x.ReportingNodes(p.Before) {
+	for _, n := range x.NodesWithInventory(p.Before) {
 		if obsolete := p.obsoleteVolumes(x, n); len(obsolete) > 0 {
 			_ = s.prepareOn(ctx, n, &skep.NodePrepareVolumes{Obsolete: obsolete}) // the next change of those files tries again
 		}

@@ -19,7 +19,7 @@ func (s *Planner) PreviewUpdate(ctx context.Context, r *skep.PreviewUpdateReques
 	current, exists := snapshot.Services.Get(r.GetServiceId())
 	// Clients ask before every update, and 'docker stack deploy' updates services that have not changed.
 	unchanged := r.GetRollback() == api.UpdateServiceRequest_NONE && proto.Equal(r.GetSpec(), current.GetSpec())
-	atRisk := claims.Tracked(current) || claims.Possible(r.GetSpec().GetTask()) || claims.Single(current) ||
+	atRisk := claims.HasLocalData(current) || claims.MayHaveLocalData(r.GetSpec().GetTask()) || claims.HasOneReplica(current) ||
 		slices.ContainsFunc(netfault.Stored(snapshot).GetLinks(), netfault.Broken)
 	if exists && (unchanged || !atRisk) {
 		return &skep.PreviewUpdateResponse{}, nil

@@ -42,7 +42,7 @@ func (s *simulation) endingProvisional(written *api.Service) (found []endingVolu
 				add(c.Volume, data.Node, slot)
 			}
 		}
-		for _, n := range s.index().ReportingNodes(s.Before) {
+		for _, n := range s.index().NodesWithInventory(s.Before) {
 			for _, v := range s.index().Inventory(n.GetId()).GetReport().GetVolumes() {
 				slot, isMounted := imagevolume.SlotOf(m, v.Name)
 				if isMounted && s.hasUnclaimedWrites(spec, n, v.Name) {

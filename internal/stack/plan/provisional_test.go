@@ -378,7 +378,7 @@ func TestWhichServicesWaitForAProvisionalVolume(t *testing.T) {
 	t.Parallel()
 	expectHolds := func(what string, f stacktest.Fixture, want bool) {
 		t.Helper()
-		if got := claims.Holds(f.Store.Read(), deployedDatabase(f)); got != want {
+		if got := claims.WaitsForData(f.Store.Read(), deployedDatabase(f)); got != want {
 			t.Errorf("%s: got %v, want %v", what, got, want)
 		}
 	}

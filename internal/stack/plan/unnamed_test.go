@@ -354,7 +354,7 @@ func TestAnAbsoluteFolderHoldsItsService(t *testing.T) {
 			stacktest.ExpectWarning(t, f.MustPlan(imageDB(c.edit)), c.note)
 			f.MustApply(imageDB(c.edit))
 			s := f.Store.Read()
-			if held := claims.Holds(s, deployedDatabase(f)) && len(claims.List(s)) == 1; held != c.held {
+			if held := claims.WaitsForData(s, deployedDatabase(f)) && len(claims.List(s)) == 1; held != c.held {
 				t.Errorf("got %q and the claims %v", describeData(f), claims.List(s))
 			}
 			if name == "on one node" && claims.List(s)[0].NodeId != "n1" {

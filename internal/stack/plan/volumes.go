@@ -31,7 +31,7 @@ func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*sto
 
 func hasData(spec *api.ServiceSpec) bool {
 	hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
-	return hasFolder || claims.Possible(spec.GetTask()) || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
+	return hasFolder || claims.MayHaveLocalData(spec.GetTask()) || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
 }
 
 func isNamedVolume(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }

@@ -122,8 +122,8 @@ func (w *world) checkScaleDown(tr transition, removed []*api.Task) {
 	if uint64(len(slots)) <= svc.GetSpec().GetReplicated().GetReplicas() {
 		w.fail("healthy task %s was removed, but %s had no surplus", removed[0].GetId(), svc.GetId())
 	}
-	hasData := claims.Tracked(svc)
-	if hasData && claims.Holds(tr.after, svc) {
+	hasData := claims.HasLocalData(svc)
+	if hasData && claims.WaitsForData(tr.after, svc) {
 		for slot := range kept {
 			if slot > removed[0].GetSlot() && slots[slot] != nil {
 				w.fail("task %s was removed although its policy is hold and slot %d stays", removed[0].GetId(), slot)

@@ -106,7 +106,7 @@ func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
 // the same generation as c, as after a disk was cloned or in the case of [Index.diverges]. A higher generation also
 // counts if a task has used c while the claim was in doubt, because each copy may then have writes that the other lacks.
 func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
-	for _, n := range x.ReportingNodes(s) {
+	for _, n := range x.NodesWithInventory(s) {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
 		isSame := mark.GetGeneration() == generation(c.Claim)
 		hasForked := mark.GetGeneration() > generation(c.Claim) && c.Claim.UsedInDoubt

@@ -43,9 +43,9 @@ func FirstTask(svc *api.Service) *api.Task {
 	return &api.Task{ServiceId: svc.GetId(), Slot: 1, Spec: svc.GetSpec().GetTask()}
 }
 
-// Possible reports whether a task with this spec can have local data, even in a read-only volume.
+// MayHaveLocalData reports whether a task with this spec can have local data, even in a read-only volume.
 // It is cheaper than [Mounts].
-func Possible(spec *api.TaskSpec) bool {
+func MayHaveLocalData(spec *api.TaskSpec) bool {
 	return slices.ContainsFunc(spec.GetContainer().GetMounts(), func(m *api.Mount) bool {
 		kind := KindOf(nil, m) // a label can make a system path a folder
 		return kind == LocalVolume || IsProvisional(m) || kind.IsHostPath() && !m.GetReadonly()

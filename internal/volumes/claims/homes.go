@@ -41,12 +41,12 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	own := func(h Home) bool {
 		return h.Claim.Service == store.NameOf(svc) && h.Claim.Slot == t.GetSlot() && !ofJob(h.Claim)
 	}
-	holds, settled := Holds(s, svc), slices.ContainsFunc(homes, own)
+	holds, settled := WaitsForData(s, svc), slices.ContainsFunc(homes, own)
 	for i, h := range homes {
 		owner, _ := s.Services.Named(h.Claim.Service)
-		followsHeld := !settled && !ofJob(h.Claim) && Holds(s, owner)
-		undecided := h.State.rule().start == waitsUnlessMove
-		heldByDefault := !choseMove(svc) && (followsHeld || undecided)
+		followsHeld := !settled && !ofJob(h.Claim) && WaitsForData(s, owner)
+		undecided := h.State.rule().start == waitsUnlessLeaveBehind
+		heldByDefault := !choseLeaveBehind(svc) && (followsHeld || undecided)
 		homes[i].Held = holds || heldByDefault || heldByMove(s, t, h) || heldForRestore(s, t, h)
 	}
 	slices.SortStableFunc(homes, func(a, b Home) int {
@@ -64,8 +64,8 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	return homes
 }
 
-// choseMove reports whether a label of svc itself sets the local-data policy leave-behind, whose stored value is "move".
-func choseMove(svc *api.Service) bool {
+// choseLeaveBehind reports whether a label of svc itself sets the local-data policy leave-behind, whose stored value is "move".
+func choseLeaveBehind(svc *api.Service) bool {
 	return state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations()) == state.LocalDataMove
 }
 
@@ -139,7 +139,7 @@ func (x *Index) copiesFor(s *store.Snapshot, svc *api.Service, t *api.Task, m Mo
 
 // Unclaimed returns the nodes with a volume for m that no slot has claimed, left behind or released.
 func (x *Index) Unclaimed(s *store.Snapshot, m Mount) []*api.Node {
-	return slices.DeleteFunc(x.ReportingNodes(s), func(n *api.Node) bool {
+	return slices.DeleteFunc(x.NodesWithInventory(s), func(n *api.Node) bool {
 		v := x.Volume(n.GetId(), m.NameOn(n))
 		return v == nil || len(v.GetRecord().GetMarks()) > 0 || x.Successor(s, n) != n ||
 			x.leftOnNode(s, m.Source, n) || x.ClaimedOn(s, m.Source, n)
@@ -166,7 +166,7 @@ func IsParallelJob(svc *api.Service) bool {
 func (x *Index) Awaited(s *store.Snapshot) []*skep.VolumeClaim {
 	var found []*skep.VolumeClaim
 	for t := range s.Tasks.All() {
-		if t.GetNodeId() != "" || !model.Wanted(t.GetDesiredState()) || !Possible(t.GetSpec()) {
+		if t.GetNodeId() != "" || !model.Wanted(t.GetDesiredState()) || !MayHaveLocalData(t.GetSpec()) {
 			continue
 		}
 		for _, h := range x.Homes(s, t) {

@@ -175,9 +175,9 @@ func DataID(c *skep.VolumeClaim) string {
 	return hashedID(c.NodeId, path.Clean(c.Volume)) // a folder has no record
 }
 
-// WasBrought reports whether the claim stores a data identity. A move or a restore stores one, and so does an event that
+// HasStoredDataID reports whether the claim stores a data identity. A move or a restore stores one, and so does an event that
 // separates the copy from other data, such as [Index.Compared].
-func (c Copy) WasBrought() bool { return c.Claim.DataId != "" }
+func (c Copy) HasStoredDataID() bool { return c.Claim.DataId != "" }
 
 // hashedID returns an identity for data that is known only by some facts about it.
 func hashedID(facts ...string) string {

@@ -165,7 +165,7 @@ func (x *Index) NodeNow(s *store.Snapshot, recorded Machine) *api.Node {
 // copy, and follow only the same slot number of another service, as after a rename. [Index.joins] is the exception in a
 // project.
 func follows(svc *api.Service, m Mount) bool {
-	return Single(svc) || model.Job(svc.GetSpec()) || m.perSlot
+	return HasOneReplica(svc) || model.Job(svc.GetSpec()) || m.perSlot
 }
 
 // follow chooses among the claims to m for a job, or for a slot that has no claim of its own.

@@ -60,9 +60,9 @@ func (x *Index) Reports(n *api.Node) bool {
 	return i.GetReport() != nil && i.Error == "" && !model.NodeLost(n)
 }
 
-// ReportingNodes returns the nodes that have a stored inventory, sorted by ID. That includes nodes that are down or
+// NodesWithInventory returns the nodes that have a stored inventory, sorted by ID. That includes nodes that are down or
 // whose latest report failed: see [Index.Reports].
-func (x *Index) ReportingNodes(s *store.Snapshot) []*api.Node {
+func (x *Index) NodesWithInventory(s *store.Snapshot) []*api.Node {
 	var nodes []*api.Node
 	for _, id := range slices.Sorted(maps.Keys(x.inventories)) {
 		if n, exists := s.Nodes.Get(id); exists {

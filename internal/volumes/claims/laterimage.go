@@ -175,7 +175,7 @@ func (x *Index) nodesWithData(s *store.Snapshot, t *api.Task) (ids []string) {
 
 // forgottenUses returns the image uses of m that are later than the restored state and concern the restored service.
 func (x *Index) forgottenUses(s *store.Snapshot, restored *skep.RestoredImage, taskImage string, m Mount) (uses []*skep.ImageUse) {
-	for _, n := range x.ReportingNodes(s) {
+	for _, n := range x.NodesWithInventory(s) {
 		name := path.Clean(m.NameOn(n))
 		for _, u := range x.ImageUsesOn(s, n.GetId(), x.Inventory(n.GetId()).GetReport()) {
 			hasData := slices.Contains(u.Sources, name) || restoresFolderAbove(u, name)

@@ -46,14 +46,14 @@ func Mounts(svc *api.Service, t *api.Task) []Mount {
 	return mounts
 }
 
-// Lasts reports whether the next task of t's slot gets the same source for a mount.
-func Lasts(svc *api.Service, t *api.Task, m *api.Mount) bool {
+// HasStableSource reports whether the next task of t's slot gets the same source for a mount.
+func HasStableSource(svc *api.Service, t *api.Task, m *api.Mount) bool {
 	_, lasting := expand(m.GetSource(), svc, t)
 	return lasting
 }
 
-// Tracked reports whether the new tasks of svc have local data.
-func Tracked(svc *api.Service) bool { return len(Mounts(svc, FirstTask(svc))) > 0 }
+// HasLocalData reports whether the new tasks of svc have local data.
+func HasLocalData(svc *api.Service) bool { return len(Mounts(svc, FirstTask(svc))) > 0 }
 
 // IsLocalVolume reports whether m is a named volume on the disk of its node, other than a disposable image volume.
 func IsLocalVolume(m *api.Mount) bool {
@@ -121,18 +121,18 @@ func Shared(svc *api.Service, a, b *api.Task) []Mount {
 	})
 }
 
-// Holds reports whether the tasks of svc wait for the node with their data. The label of the service
+// WaitsForData reports whether the tasks of svc wait for the node with their data. The label of the service
 // takes precedence over that of the cluster.
-func Holds(s *store.Snapshot, svc *api.Service) bool {
+func WaitsForData(s *store.Snapshot, svc *api.Service) bool {
 	policy := state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations())
 	for c := range s.Clusters.All() {
 		policy = cmp.Or(policy, state.LocalDataPolicyOf(c.GetSpec().GetAnnotations()))
 	}
 	if policy == "" {
-		return holdsProvisional(s, svc)
+		return waitsForProvisional(s, svc)
 	}
 	return policy == state.LocalDataHold
 }
 
-// Single reports whether svc is a replicated service with one replica.
-func Single(svc *api.Service) bool { return svc.GetSpec().GetReplicated().GetReplicas() == 1 }
+// HasOneReplica reports whether svc is a replicated service with one replica.
+func HasOneReplica(svc *api.Service) bool { return svc.GetSpec().GetReplicated().GetReplicas() == 1 }

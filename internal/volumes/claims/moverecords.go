@@ -133,9 +133,9 @@ func (x *Index) observeFolder(c Copy, e *evidence) {
 	e.leftForLater = mark.LeftFor != "" && mark.Generation >= generation(c.Claim)
 }
 
-// CopiesMarkedAsLeft reports whether all volumes and folders that moves have copied from a node are marked as outdated
+// AllMovedCopiesMarked reports whether all volumes and folders that moves have copied from a node are marked as outdated
 // there.
-func (x *Index) CopiesMarkedAsLeft(nodeID string) bool {
+func (x *Index) AllMovedCopiesMarked(nodeID string) bool {
 	return !slices.ContainsFunc(x.records(), func(record *skep.VolumeClaim) bool {
 		if record.NodeId != nodeID || !record.Copied || ofJob(record) {
 			return false

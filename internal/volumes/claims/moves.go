@@ -37,7 +37,7 @@ func MovedVolume(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) string {
 			return v.Name
 		}
 	}
-	if !m.GetCarriesServices() || !Possible(t.GetSpec()) {
+	if !m.GetCarriesServices() || !MayHaveLocalData(t.GetSpec()) {
 		return ""
 	}
 	written := slices.Clone(m.SharedPaths)

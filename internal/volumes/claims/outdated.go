@@ -51,7 +51,7 @@ func (x *Index) supersededCopies(s *store.Snapshot, m Mount) []Copy {
 	if isBind(m.Source) { // only for a move does a node report whether it still has the folder
 		return slices.DeleteFunc(copies, func(c Copy) bool { return c.State != SupersededByMove })
 	}
-	for _, n := range x.ReportingNodes(s) {
+	for _, n := range x.NodesWithInventory(s) {
 		if c, found := x.MarkedCopy(s, n, m); found {
 			copies = append(copies, c)
 		}

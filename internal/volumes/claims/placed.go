@@ -150,7 +150,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 	if own != nil && x.staysOn(s, t, m, from) {
 		keep(s, t, from, u)
 		if from.rejoined() {
-			x.takeOver(s, svc, m, n, u)
+			x.removeJobClaims(s, svc, m, n, u)
 		}
 		return
 	}
@@ -160,7 +160,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 
 	next := x.newClaim(s, n, m, keyOf(svc, t, m), now)
 	next.ServiceId = svc.GetId()
-	diverged := from.Node != n && x.diverges(own, t) && !choseMove(svc)
+	diverged := from.Node != n && x.diverges(own, t) && !choseLeaveBehind(svc)
 	if diverged { // with the same generation on two nodes, the claim is ambiguous until an operator decides
 		next.Generation = generation(own)
 		next.Recovered, next.Doubt = true, own.Doubt
@@ -171,7 +171,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 	}
 	u.put = append(u.put, next)
 	u.remove = append(u.remove, leftOn(next, next))
-	x.takeOver(s, svc, m, n, u)
+	x.removeJobClaims(s, svc, m, n, u)
 
 	hadData := from.Claim != nil && from.State != Discarded
 	hasThatData := from.Node == n && !from.State.Contradicted()
@@ -180,7 +180,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 	}
 	u.put = append(u.put, leftAt(from, next))
 	if from.Claim == own && !ofJob(next) && follows(svc, m) {
-		x.bringDormant(s, own, n, m, now, u)
+		x.reassignDormant(s, own, n, m, now, u)
 	}
 }
 
@@ -190,15 +190,15 @@ func (x *Index) staysOn(s *store.Snapshot, t *api.Task, m Mount, c Copy) bool {
 		return false
 	}
 	svc, _ := s.Services.Get(t.GetServiceId())
-	if policyChooses := justPlaced(t) && choseMove(svc); c.State == Ambiguous && !policyChooses {
+	if policyChooses := justPlaced(t) && choseLeaveBehind(svc); c.State == Ambiguous && !policyChooses {
 		return true
 	}
 	return !c.State.Contradicted() || !x.startsOrRuns(s, t, m)
 }
 
-// bringDormant adds the writes that reassign the dormant claims to n, if they share the volume of oldClaim, whose slot
+// reassignDormant adds the writes that reassign the dormant claims to n, if they share the volume of oldClaim, whose slot
 // has failed over to n. No data is copied.
-func (x *Index) bringDormant(s *store.Snapshot, oldClaim *skep.VolumeClaim, n *api.Node, m Mount, now time.Time, u *Writes) {
+func (x *Index) reassignDormant(s *store.Snapshot, oldClaim *skep.VolumeClaim, n *api.Node, m Mount, now time.Time, u *Writes) {
 	for _, id := range slices.Sorted(maps.Keys(x.bySource[m.Source])) {
 		if c := x.bySource[m.Source][id]; c != oldClaim && c.NodeId == oldClaim.NodeId && x.dormant(s, c) {
 			u.put = append(u.put, x.newClaim(s, n, m, c, now))
@@ -239,8 +239,8 @@ func (x *Index) expected(s *store.Snapshot, svc *api.Service, t *api.Task, m Mou
 	return Copy{}
 }
 
-// takeOver adds the deletion of the claims of jobs that filled a volume on n, once a service claims that volume.
-func (x *Index) takeOver(s *store.Snapshot, svc *api.Service, m Mount, n *api.Node, u *Writes) {
+// removeJobClaims adds the deletion of the claims of jobs that filled a volume on n, once a service claims that volume.
+func (x *Index) removeJobClaims(s *store.Snapshot, svc *api.Service, m Mount, n *api.Node, u *Writes) {
 	if model.Job(svc.GetSpec()) || !follows(svc, m) {
 		return
 	}
@@ -272,7 +272,7 @@ func claimOn(s *store.Snapshot, n *api.Node, m Mount, key *skep.VolumeClaim) *sk
 // services that share the volume. The result is false for a job, and for a service that [WaitsForData].
 func (x *Index) dormant(s *store.Snapshot, c *skep.VolumeClaim) bool {
 	svc, _ := s.Services.Named(c.Service)
-	if ofJob(c) || Holds(s, svc) {
+	if ofJob(c) || WaitsForData(s, svc) {
 		return false
 	}
 	if svc.GetSpec().GetReplicated().GetReplicas() == 0 {
@@ -281,7 +281,7 @@ func (x *Index) dormant(s *store.Snapshot, c *skep.VolumeClaim) bool {
 		})
 	}
 	tasks := slices.Collect(s.TasksInSlot(svc.GetId(), c.Slot))
-	if !Single(svc) || len(tasks) == 0 {
+	if !HasOneReplica(svc) || len(tasks) == 0 {
 		return false
 	}
 	last := slices.MaxFunc(tasks, model.ByCreation)

@@ -45,11 +45,11 @@ func IsCode(s *store.Snapshot, service string, m *api.Mount) bool {
 	return imagevolume.IsBuilt(m.GetSource()) && slices.Contains(record.GetCodePaths(), path.Clean(m.Target))
 }
 
-// holdsProvisional reports whether svc, which may be nil, waits for its provisional volumes when no policy is set. A
+// waitsForProvisional reports whether svc, which may be nil, waits for its provisional volumes when no policy is set. A
 // deploy sets the local-data label only on services that have data at that time, and a provisional volume gets its data
 // later. The result is false for several replicas: each has its own volume, which is rarely the only copy of anything,
 // and they must be able to fail over.
-func holdsProvisional(s *store.Snapshot, svc *api.Service) bool {
+func waitsForProvisional(s *store.Snapshot, svc *api.Service) bool {
 	if svc.GetSpec().GetReplicated().GetReplicas() > 1 {
 		return false
 	}
@@ -181,7 +181,7 @@ func (x *Index) writeWitnesses(s *store.Snapshot, svc *api.Service, t *api.Task)
 			nodes = append(nodes, last)
 			continue
 		}
-		for _, n := range x.ReportingNodes(s) {
+		for _, n := range x.NodesWithInventory(s) {
 			if x.Volume(n.GetId(), mount.Source) != nil || x.hasComposeVolume(n, svc) { // a deploy has just carried the latter over
 				nodes = append(nodes, n)
 			}

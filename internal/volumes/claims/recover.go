@@ -52,7 +52,7 @@ func (x *Index) recordOtherCopy(
 	s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark, claim *skep.VolumeClaim, before *Index,
 ) []*skep.VolumeClaim {
 	rebuilt := claimFromMark(s, n, v, m)
-	if outdatedRecord := x.recordBefore(s, n, m); outdatedRecord != nil {
+	if outdatedRecord := x.staleMoveRecord(s, n, m); outdatedRecord != nil {
 		replacement := leftOn(rebuilt, claim)
 		replacement.NodeId = outdatedRecord.NodeId // the machine may have joined again, and the node ID names the record
 		return []*skep.VolumeClaim{replacement}
@@ -64,11 +64,11 @@ func (x *Index) recordOtherCopy(
 	return nil
 }
 
-// outranking returns updated claims for n, which has just reported. If a confirmed claim on n has a lower generation
+// raisedGenerations returns updated claims for n, which has just reported. If a confirmed claim on n has a lower generation
 // than its slot's mark on another node, the claim's generation is raised above that mark. Otherwise the next restore of
 // the swarm would choose the abandoned copy. Only a report of n triggers this, because a forced new cluster may have
 // forgotten that the slot left n, and only the mark on n shows that.
-func (x *Index) outranking(s *store.Snapshot, n *api.Node) []*skep.VolumeClaim {
+func (x *Index) raisedGenerations(s *store.Snapshot, n *api.Node) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
 	for _, claim := range x.all() {
 		if InDoubt(claim) || claim.NodeId != n.GetId() || x.CopyOf(s, claim).State != Current {
@@ -114,16 +114,16 @@ func (x *Index) followLaterMark(s *store.Snapshot, c Copy, n *api.Node, m *skep.
 	}
 	// If a move has copied the data, c is not abandoned and needs no record: the marks on its node show that c is
 	// outdated.
-	if !x.movedWithData(c, rebuilt) && x.leavesUnmarked(s, c) {
+	if !x.movedWithData(c, rebuilt) && x.needsRecordNow(s, c) {
 		return []*skep.VolumeClaim{rebuilt, leftOn(c.Claim, rebuilt)}
 	}
 	return []*skep.VolumeClaim{rebuilt}
 }
 
-// recordBefore returns a stored record that is stale, for the caller to replace, or nil. The record says that a move has
+// staleMoveRecord returns a stored record that is stale, for the caller to replace, or nil. The record says that a move has
 // superseded the volume on n, but the mark m shows that the slot has used the volume again since. That happens only in a
 // restored swarm.
-func (x *Index) recordBefore(s *store.Snapshot, n *api.Node, m *skep.VolumeMark) *skep.VolumeClaim {
+func (x *Index) staleMoveRecord(s *store.Snapshot, n *api.Node, m *skep.VolumeMark) *skep.VolumeClaim {
 	for _, record := range slices.SortedFunc(maps.Values(x.leftBySource[m.Source]), compareClaims) {
 		isOfThatCopy := record.Copied && sameSlot(markFor(record), m) && x.nodeOf(s, record) == n
 		if isOfThatCopy && generation(record) < m.Generation {
@@ -153,10 +153,10 @@ func claimFromMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *sk
 	return c
 }
 
-// leavesUnmarked reports whether the copy h, which its slot has left, needs a record now. That is true if the node is
+// needsRecordNow reports whether the copy h, which its slot has left, needs a record now. That is true if the node is
 // removed or unpaired, and so will never report. It is also true if the node has already reported the volume, unless h
 // is replaced or outdated. A node that reports later gets the record from recordOtherCopy.
-func (x *Index) leavesUnmarked(s *store.Snapshot, h Copy) bool {
+func (x *Index) needsRecordNow(s *store.Snapshot, h Copy) bool {
 	if h.Node == nil || !pair.MachineOf(s.Nodes.Get, h.Node).Paired() {
 		return true
 	}

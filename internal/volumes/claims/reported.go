@@ -38,7 +38,7 @@ type Request struct {
 func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 	stored := x.Inventory(n.GetId())
 	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested(), unknownGeneration: 1}
-	r.Stamps = append(unsigned(stored.GetReport()), r.releases...)
+	r.Stamps = append(stampsForMissingSwarmID(stored.GetReport()), r.releases...)
 	for _, p := range x.supersededOn(s, n.GetId()) {
 		r.Superseded = append(r.Superseded, p.Project+"_"+p.Service)
 	}
@@ -70,7 +70,7 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 			}
 		}
 	}
-	r.Stamps = swarmOf(s).signed(r.Stamps)
+	r.Stamps = swarmOf(s).withSwarmID(r.Stamps)
 	return r
 }
 
@@ -108,7 +108,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 		func(x *Index) []*skep.VolumeClaim { return x.firstWrites(tx.Snapshot, n, tx.Now()) },
 		func(x *Index) []*skep.VolumeClaim { return x.adopt(tx.Snapshot, n, r.claims) },
 		func(x *Index) []*skep.VolumeClaim { return x.settled(tx.Snapshot) },
-		func(x *Index) []*skep.VolumeClaim { return x.outranking(tx.Snapshot, n) },
+		func(x *Index) []*skep.VolumeClaim { return x.raisedGenerations(tx.Snapshot, n) },
 		func(x *Index) []*skep.VolumeClaim { return x.newlyDiscarded(tx.Snapshot) },
 	} {
 		put := phase(NewIndex(tx.Snapshot))

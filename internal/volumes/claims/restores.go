@@ -62,7 +62,7 @@ func (x *Index) AwaitedRestore(s *store.Snapshot, t *api.Task) string {
 // not start there on an empty volume before the backup is restored.
 func (x *Index) awaitedProof(s *store.Snapshot, t *api.Task) string {
 	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
-	if plan == nil || !Possible(t.GetSpec()) {
+	if plan == nil || !MayHaveLocalData(t.GetSpec()) {
 		return ""
 	}
 	for _, h := range x.Homes(s, t) {

@@ -35,7 +35,7 @@ func RoomFor(s *store.Snapshot, n *api.Node, t *api.Task) Room {
 		holders = slices.AppendSeq(holders, s.TasksOn(half.GetId()))
 	}
 	for when := range NoRoom {
-		holders = slices.DeleteFunc(holders, func(o *api.Task) bool { return !occupiesNode(o) || leaves(o, t) <= when })
+		holders = slices.DeleteFunc(holders, func(o *api.Task) bool { return !occupiesNode(o) || roomFreedAt(o, t) <= when })
 		if fit.Admits(n, t, holders) {
 			return when
 		}
@@ -48,8 +48,8 @@ func canStart(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	return fit.Available(n) && model.Suits(n, t.GetSpec()) && RoomFor(s, n, t) != NoRoom
 }
 
-// leaves returns the stage at which the task o frees its room for t, or NoRoom if o stays.
-func leaves(o, t *api.Task) Room {
+// roomFreedAt returns the stage at which the task o frees its room for t, or NoRoom if o stays.
+func roomFreedAt(o, t *api.Task) Room {
 	switch {
 	case stopping(o):
 		return RoomAfterStops

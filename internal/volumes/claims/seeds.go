@@ -27,7 +27,7 @@ func LastRuns(s *store.Snapshot) []*api.Task {
 	for t := range s.Tasks.All() {
 		status := t.GetStatus().GetState()
 		started := status >= api.TaskState_STARTING && status != api.TaskState_REJECTED && t.GetNodeId() != ""
-		if !started || !Possible(t.GetSpec()) {
+		if !started || !MayHaveLocalData(t.GetSpec()) {
 			continue
 		}
 		if at := (slot{t.GetServiceId(), t.GetSlot()}); last[at] == nil || model.ByCreation(last[at], t) < 0 {

@@ -64,9 +64,9 @@ const (
 	startsEmpty
 	// waitsIfHeld lets the policy decide whether the task starts without its data.
 	waitsIfHeld
-	// waitsUnlessMove makes the task wait unless its service has explicitly chosen the policy leave-behind. The default
+	// waitsUnlessLeaveBehind makes the task wait unless its service has explicitly chosen the policy leave-behind. The default
 	// policy accepts an empty volume when a node fails, but does not guess among several copies.
-	waitsUnlessMove
+	waitsUnlessLeaveBehind
 	// noClaim means that the copy neither attracts nor repels a task.
 	noClaim
 	// avoided means that no other slot mounts the copy.
@@ -160,11 +160,11 @@ var rules = []rule{
 	},
 	{
 		state: Outdated, name: "outdated", matches: func(e evidence) bool { return e.leftForLater },
-		check: skep.VolumeClaim_OUTDATED, start: waitsUnlessMove, backup: fails, advice: joinOrConfirm,
+		check: skep.VolumeClaim_OUTDATED, start: waitsUnlessLeaveBehind, backup: fails, advice: joinOrConfirm,
 	},
 	{
 		state: Ambiguous, name: "ambiguous", matches: func(e evidence) bool { return e.twin },
-		check: skep.VolumeClaim_AMBIGUOUS, start: waitsUnlessMove, backup: fails, advice: chooseCopy,
+		check: skep.VolumeClaim_AMBIGUOUS, start: waitsUnlessLeaveBehind, backup: fails, advice: chooseCopy,
 	},
 	{
 		state: Unconfirmed, name: "unconfirmed", matches: func(e evidence) bool { return e.doubted },

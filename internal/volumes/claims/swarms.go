@@ -47,8 +47,8 @@ func (w swarm) own(report *skep.VolumeReport) *skep.VolumeReport {
 	return report
 }
 
-// unsigned returns a stamp for each mark of release 0.4.0 in a stored report, so that it comes to name its swarm.
-func unsigned(report *skep.VolumeReport) []*skep.VolumeStamp {
+// stampsForMissingSwarmID returns a stamp for each mark of release 0.4.0 in a stored report, so that it comes to name its swarm.
+func stampsForMissingSwarmID(report *skep.VolumeReport) []*skep.VolumeStamp {
 	var stamps []*skep.VolumeStamp
 	for _, v := range report.GetVolumes() {
 		for _, m := range v.GetRecord().GetMarks() {
@@ -60,8 +60,8 @@ func unsigned(report *skep.VolumeReport) []*skep.VolumeStamp {
 	return stamps
 }
 
-// signed returns copies of stamps whose marks name this swarm.
-func (w swarm) signed(stamps []*skep.VolumeStamp) []*skep.VolumeStamp {
+// withSwarmID returns copies of stamps whose marks name this swarm.
+func (w swarm) withSwarmID(stamps []*skep.VolumeStamp) []*skep.VolumeStamp {
 	var signed []*skep.VolumeStamp
 	for _, stamp := range stamps {
 		if stamp = proto.CloneOf(stamp); stamp.Mark != nil {

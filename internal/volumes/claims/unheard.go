@@ -24,7 +24,7 @@ type UnheardMachine struct {
 
 // AwaitedMachine returns the machine that must report before t starts, or nil.
 func (x *Index) AwaitedMachine(s *store.Snapshot, t *api.Task) *UnheardMachine {
-	if !Possible(t.GetSpec()) {
+	if !MayHaveLocalData(t.GetSpec()) {
 		return nil
 	}
 	svc, _ := s.Services.Get(t.GetServiceId())
@@ -41,7 +41,7 @@ func (x *Index) AwaitedMachine(s *store.Snapshot, t *api.Task) *UnheardMachine {
 		return nil
 	}
 	// The task may go to any node. One that has not reported may have its data, or an outdated copy of it.
-	for _, n := range x.ReportingNodes(s) {
+	for _, n := range x.NodesWithInventory(s) {
 		i := x.Inventory(n.GetId())
 		if unheard := i.Restored && i.Report == nil; unheard && canStart(s, n, t) && !hasHomeOn(homes, n) {
 			return &UnheardMachine{Engine: n}

@@ -42,12 +42,12 @@ func (w *TaskWriter) String() string {
 // service, and a task that the swarm no longer has. It does not wait for other services or replicas, which share the
 // data on purpose.
 func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *TaskWriter {
-	if model.NodeLost(n) || !Possible(t.GetSpec()) {
+	if model.NodeLost(n) || !MayHaveLocalData(t.GetSpec()) {
 		return nil
 	}
 	for _, m := range guarded(s, t) {
 		for _, w := range writersByStatus(s, n, m) {
-			if o, _ := s.Tasks.Get(w.TaskID); precedes(s, o, t) {
+			if o, _ := s.Tasks.Get(w.TaskID); mustStopBefore(s, o, t) {
 				w.Stopping = true
 				return w
 			}
@@ -55,7 +55,7 @@ func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *Task
 	}
 	for _, m := range guarded(s, t) {
 		for _, w := range x.writersByReport(n, m) {
-			if o, known := s.Tasks.Get(w.TaskID); !known || precedes(s, o, t) {
+			if o, known := s.Tasks.Get(w.TaskID); !known || mustStopBefore(s, o, t) {
 				return w
 			}
 		}
@@ -63,8 +63,8 @@ func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *Task
 	return nil
 }
 
-// Guarded reports whether t can have to wait for an earlier writer.
-func Guarded(s *store.Snapshot, t *api.Task) bool { return len(guarded(s, t)) > 0 }
+// MayWaitForWriter reports whether t can have to wait for an earlier writer.
+func MayWaitForWriter(s *store.Snapshot, t *api.Task) bool { return len(guarded(s, t)) > 0 }
 
 // guarded returns the data of t that must have one writer. A global task has no claims, but its volumes are data too.
 func guarded(s *store.Snapshot, t *api.Task) []Mount {
@@ -109,7 +109,7 @@ const stopMargin = 5 * time.Second
 // tasks when it reconnects, so the deadline is the node's last update, which a reconnect causes, plus the grace period
 // and stopMargin.
 func (x *Index) UnknownWriter(s *store.Snapshot, t *api.Task) (_ Home, until time.Time) {
-	if !Possible(t.GetSpec()) {
+	if !MayHaveLocalData(t.GetSpec()) {
 		return Home{}, time.Time{}
 	}
 	grace := model.DefaultStopGrace
@@ -124,10 +124,10 @@ func (x *Index) UnknownWriter(s *store.Snapshot, t *api.Task) (_ Home, until tim
 	return Home{}, time.Time{}
 }
 
-// precedes reports whether the task o must stop before t starts, if both write to the same data. That is true for a task
+// mustStopBefore reports whether the task o must stop before t starts, if both write to the same data. That is true for a task
 // of any removed service, and for a stopping task of the service of t that has the same slot or was scaled away. It is
 // false for the old task of a start-first update, which is still wanted.
-func precedes(s *store.Snapshot, o, t *api.Task) bool {
+func mustStopBefore(s *store.Snapshot, o, t *api.Task) bool {
 	if _, exists := s.Services.Get(o.GetServiceId()); !exists {
 		return true
 	}
