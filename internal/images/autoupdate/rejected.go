@@ -17,8 +17,9 @@ import (
 // maxRejected limits the images that a stack remembers.
 const maxRejected = 100
 
-// Rejected returns the images that have started and failed in a stack, or that a user has rolled back, oldest first. It adds
-// what the revisions and deploys show to the stored ones.
+// Rejected returns the images that have started and failed in a stack, or that a user has rolled back. The stored entries
+// come first, followed by the entries that the last update, the deploys and the rollbacks show. The list is not sorted by
+// time, and only its last maxRejected entries are kept.
 func Rejected(s *store.Snapshot, stack string) []*skep.RejectedImage {
 	if stack == "" {
 		return nil
@@ -77,7 +78,8 @@ func failedInDeploys(s *store.Snapshot, stack string) (failed []*skep.RejectedIm
 	return failed
 }
 
-// wasUnchecked reports whether a deploy has given up on a task of which it had learned nothing.
+// wasUnchecked reports whether a deploy gave up on a task without being able to check its readiness, and the task has not
+// crashed. Such a failure says nothing about the image.
 func wasUnchecked(t *api.Task) bool {
 	wait := state.WaitOf(t)
 	hasCrashed := model.EndedByItself(t) && !wait.Refused
@@ -105,7 +107,7 @@ func failedTasks(s *store.Snapshot, d *skep.StackDeploy) (tasks []*api.Task) {
 	return tasks
 }
 
-// hasWorked reports whether a revision that has succeeded has a digest.
+// hasWorked reports whether a successful revision of the stack has used the image with the given digest.
 func hasWorked(s *store.Snapshot, stack, digest string) bool {
 	hasDigest := func(service *skep.StackService) bool { return digestIn(service.GetSpec()) == digest }
 	for _, r := range revision.All(s, stack) {
@@ -152,7 +154,8 @@ func rolledBack(s *store.Snapshot, stack string) (left []*skep.RejectedImage) {
 				left = append(left, &skep.RejectedImage{Digest: digest, At: r.Time, RolledBack: true})
 			}
 		}
-		// The undo of a user's failed deploy is no verdict on its images. A rollback that interrupts an update is one.
+		// The automatic undo of a user's failed deploy rejects no image here. A user's rollback during an unattended update
+		// does reject the update's images.
 		if r.Outcome == skep.StackRevision_SUCCEEDED || isAutomatic {
 			before = digests
 		}

@@ -24,14 +24,17 @@ import (
 // backupResult is what a new deploy records about its backup.
 type backupResult struct {
 	coverage.DeployBackupResult
-	// unsaved is as in a [skep.StackDeploy].
+	// unsaved names the services that get no backup although a new image may convert their data.
 	unsaved []string
 }
 
-// anotherDeployRuns is why a deploy has no backup. One from the middle of another deploy would match no revision.
+// anotherDeployRuns is a reason for deploying without a backup. A backup made during another deploy would match no revision.
 const anotherDeployRuns = "another deploy of the stack was still running"
 
-// awaitBackup returns the result of the backup for a deploy, or else the response that makes the deploy wait for it.
+// awaitBackup returns the result of the backup for a deploy, or else the response that makes the client wait.
+//
+// If a default backup fails, the deploy is refused only if a new image may convert some data, as a new major version of a
+// database does. Otherwise the deploy continues with a warning.
 func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Prediction,
 ) (none backupResult, wait *skep.ApplyStackResponse, _ error) {
 	if access.From(ctx).Restricted() {
@@ -42,7 +45,8 @@ func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Pred
 		return none, nil, nil
 	}
 	if l.isDeploying(stack) {
-		// This deploy may be the fix for the other one, unless that has begun after its plan.
+		// The new deploy may be the fix for the running deploy, so an optional backup is skipped. An explicit or required
+		// backup waits for the running deploy to end.
 		if options.BackupIsDefault && options.DefaultBackup != skep.DeployOptions_REQUIRED {
 			return backupResult{Done: true, Failure: anotherDeployRuns}, nil, nil
 		}
@@ -100,8 +104,9 @@ func recordBackup(d *skep.StackDeploy, backup backupResult) {
 	}
 }
 
-// dataBeforeFirstDeploy names existing data that a stack without services is about to use, or returns "". Backups cover
-// only the data of deployed services.
+// dataBeforeFirstDeploy describes existing data that a stack without services is about to use, or returns "". For example, a
+// database's volume is left from Compose. Backups cover only deployed services and cannot save that volume, so the caller
+// refuses a deploy that asks for a backup.
 func dataBeforeFirstDeploy(s *store.Snapshot, r *apply.Request) string {
 	if len(object.ServicesOf(s, r.Options.Name)) > 0 {
 		return ""

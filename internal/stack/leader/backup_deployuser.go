@@ -12,8 +12,9 @@ import (
 	"skep/internal/stack/plan"
 )
 
-// A deploy user has no access to the backups, so the leader starts the one for such a deploy by itself, and says no more
-// than whether it has succeeded. A failure does not stop the deploy: that user could not repair the storage.
+// A deploy user is a user with the deploy role, who has no access to the backups. The leader starts the backup for such a
+// user's deploy, and reports only whether the backup has succeeded. A failure does not stop the deploy, because the user
+// could not repair the storage.
 
 // awaitDeployUserBackup is awaitBackup for a deploy user.
 func (l *Leader) awaitDeployUserBackup(ctx context.Context, r *apply.Request, p *plan.Prediction,
@@ -48,8 +49,8 @@ func (l *Leader) awaitDeployUserBackup(ctx context.Context, r *apply.Request, p 
 	return backupResult{Done: true, Failure: failure, unsaved: atRisk}, nil, nil
 }
 
-// stillAwaitsBackup answers a deploy user whose backup is running, without a plan or a baseline. A site that the backup
-// has paused would seem not to work. It returns nil for any other request.
+// stillAwaitsBackup returns the response that makes a deploy user wait while the deploy's backup is running, and otherwise
+// nil. Submit calls it before measuring the baseline, because a site that the backup has paused would seem broken.
 func (l *Leader) stillAwaitsBackup(ctx context.Context, r *apply.Request) *skep.ApplyStackResponse {
 	if !access.From(ctx).Restricted() || l.backupIsOverdue(r.Options.Deploy) {
 		return nil
@@ -66,11 +67,13 @@ func (l *Leader) waitForDeployUserBackup(r *apply.Request) *skep.ApplyStackRespo
 	return wait
 }
 
-// deployUserBackupID includes the stack, because the client chooses the record's ID, and must not reach the run of another.
+// deployUserBackupID returns the ID of the backup run for a request. The client chooses the record's ID, so the stack's name
+// is included to keep a client from naming the backup run of another stack.
 func deployUserBackupID(r *apply.Request) string { return r.Options.Name + " " + r.Options.Record.Id }
 
-// backupIsOverdue reports whether a deploy user has waited long enough. swarmctl 0.13.0 does not say so, and deploys nothing
-// once its timeout has expired.
+// backupIsOverdue reports whether a deploy user has waited long enough for the backup. A current client sets BackupIsOverdue
+// itself. swarmctl 0.13.0 does not, and deploys nothing once its timeout has expired, so the leader ends that client's wait
+// earlier.
 func (l *Leader) backupIsOverdue(options *skep.DeployOptions) bool {
 	if options.DefaultBackup != skep.DeployOptions_UNSTATED || options.WaitingSince == nil {
 		return options.BackupIsOverdue
@@ -80,8 +83,9 @@ func (l *Leader) backupIsOverdue(options *skep.DeployOptions) bool {
 	return l.planner.Now().Sub(options.WaitingSince.AsTime()) >= limit
 }
 
-// inheritBackup applies to a service whose return point d inherits from an older deploy. The undo of d returns it to the
-// version from before that deploy, so the backup of that one counts.
+// inheritBackup copies the backup status of a service from an older deploy to d, which inherits the service's return point.
+// For example, the older deploy saved a database and d replaces that deploy. The undo of d goes back to the version from
+// before both deploys, so the database counts as saved for d too.
 func inheritBackup(d, older *skep.StackDeploy, service string) {
 	at := slices.Index(d.Unsaved, service)
 	switch {

@@ -26,14 +26,15 @@ type baseline struct {
 	notes     []string
 	listening map[string][]string
 	addresses map[string]string
-	// diskTraffic tells the usual load of a database from a migration.
+	// diskTraffic is the usual disk load of each service with data. A higher load is the sign of a migration.
 	diskTraffic map[string]uint64
 }
 
 // maxUsualPorts keeps a record small. The ports of a service that has more count as unknown.
 const maxUsualPorts = 20
 
-// baselineOf is empty for a stack file, whose sites do not decide its deploy.
+// baselineOf measures the baseline for a Compose project. It returns an empty baseline for a stack from 'stack deploy',
+// whose deploy does not check sites.
 func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) {
 	if !slices.ContainsFunc(r.Specs(), state.FromCompose) {
 		return b
@@ -59,7 +60,7 @@ func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) 
 	asking.Go(func() { foreign, _ = l.cfg.Sites.Working(ctx, others) })
 	asking.Go(func() { b.listening = l.cfg.Sites.Listening(ctx, object.ServicesOf(s, r.Options.Name)) })
 	asking.Go(func() { b.addresses = l.cfg.Sites.LocalAddresses(ctx, object.ServicesOf(s, r.Options.Name)) })
-	if deployed := object.ServicesOf(s, r.Options.Name); max(len(deployed), len(r.Services)) > 1 { // it counts only for others
+	if deployed := object.ServicesOf(s, r.Options.Name); max(len(deployed), len(r.Services)) > 1 { // only needed if the stack has several services
 		withData := slices.DeleteFunc(deployed, func(v *api.Service) bool { return len(readiness.DataMounts(v.Spec.Task)) == 0 })
 		asking.Go(func() { b.diskTraffic = l.cfg.Sites.DiskTraffic(ctx, withData) })
 	}
@@ -96,8 +97,8 @@ func (b baseline) addTo(d *skep.StackDeploy, s *store.Snapshot, files deploy.Fil
 	d.Portless = b.portless(d, previous, deployed)
 }
 
-// portless returns those of the named services that are known to listen on no port. For one that cannot be read, for
-// example because it is stopping, the previous deploy decides.
+// portless returns the named services that are known to listen on no port. If the ports of a service cannot be read, for
+// example because the service is stopping, the record of the previous deploy is used.
 func (b baseline) portless(d, previous *skep.StackDeploy, names []string) (found []string) {
 	for _, name := range names {
 		if slices.Contains(d.Listening, name) {
@@ -110,7 +111,8 @@ func (b baseline) portless(d, previous *skep.StackDeploy, names []string) (found
 	return found
 }
 
-// usualDiskTraffic keeps the figures of the previous deploy while its migration may be what was measured.
+// usualDiskTraffic returns the measured disk traffic. While the previous deploy is unfinished or a task is still migrating,
+// the measurement may include that migration, so it returns the figures of the previous deploy.
 func (b baseline) usualDiskTraffic(previous *skep.StackDeploy, waits map[string][]state.Wait) map[string]uint64 {
 	unfinished := previous.Id != "" && previous.Phase != skep.StackDeploy_ENDED
 	for _, tasks := range waits {
@@ -122,7 +124,8 @@ func (b baseline) usualDiskTraffic(previous *skep.StackDeploy, waits map[string]
 	return b.diskTraffic
 }
 
-// addListening records which services listened, and where. A new service takes after the one whose host or data it gets.
+// addListening records which services listened before the deploy, and on which ports. A new service inherits the ports of an
+// existing service if it gets that service's hostname, or the data of a pruned service, as after a rename.
 func (b baseline) addListening(d, previous *skep.StackDeploy, s *store.Snapshot, files deploy.Files) {
 	listening := map[string]bool{}
 	for _, v := range object.ServicesOf(s, d.Stack) {
@@ -154,8 +157,8 @@ func (b baseline) addListening(d, previous *skep.StackDeploy, s *store.Snapshot,
 	d.Listening = slices.Sorted(maps.Keys(listening))
 }
 
-// followHosts returns the sites, each with the service that has its host once d has written some services. It leaves
-// out the hosts that go away with their service.
+// followHosts returns copies of the sites, each assigned to the service that will have the site's hostname after d has
+// written the given services. It omits the sites that are removed with their service.
 func followHosts(s *store.Snapshot, d *skep.StackDeploy, written []*skep.StackService, sites []*skep.AwaitedSite) (found []*skep.AwaitedSite) {
 	after := map[string]*api.ServiceSpec{}
 	for _, v := range object.ServicesOf(s, d.Stack) {
@@ -183,7 +186,8 @@ func followHosts(s *store.Snapshot, d *skep.StackDeploy, written []*skep.StackSe
 	return found
 }
 
-// newHost returns the host that takes the place of a site's own, if its service keeps none of the awaited ones. Otherwise it is "".
+// newHost returns the hostname that replaces the hostname of st. That is the first hostname in the new spec, if the spec
+// keeps none of the service's awaited hostnames. Otherwise it returns "".
 func newHost(st *skep.AwaitedSite, spec *api.ServiceSpec, awaited []*skep.AwaitedSite) string {
 	hosts := site.Hosts(spec)
 	stays := func(other *skep.AwaitedSite) bool {
@@ -195,7 +199,7 @@ func newHost(st *skep.AwaitedSite, spec *api.ServiceSpec, awaited []*skep.Awaite
 	return hosts[0]
 }
 
-// heirOf returns the service that takes over the host of a site, or "". It prefers one that has the same path.
+// heirOf returns the service to which the hostname of a site moves, or "". It prefers a service that has the same path.
 func heirOf(s *store.Snapshot, st *skep.AwaitedSite, after map[string]*api.ServiceSpec) (heir string) {
 	routes := func(name string) bool {
 		return slices.ContainsFunc(site.SitesOf(after[name]), func(own site.Site) bool { return own.Host == st.Host })

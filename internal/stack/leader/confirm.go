@@ -12,7 +12,8 @@ import (
 	"skep/store"
 )
 
-// confirmation returns the new answer of the nodes about the containers of the run. It asks them while the run waits for that.
+// confirmation polls, without blocking, whether the containers that the deploy has started still run. It asks the nodes in
+// the background while the deploy awaits a confirmation, and returns each answer once.
 func (r *run) confirmation(ctx context.Context, s *store.Snapshot, now time.Time) deploy.Confirmation {
 	tasks := r.tasksToConfirm(s)
 	if len(tasks) == 0 || !r.AwaitsConfirmation() {

@@ -17,9 +17,10 @@ import (
 	"skep/store"
 )
 
-// This file includes guests in what is done to their owner, the service whose network they use.
+// A guest is a service that runs in the network namespace of another service (network_mode: service:NAME). This file extends
+// the operations on that other service to its guests.
 
-// otherGuests returns the further services that run in the network of a selected one, sorted.
+// otherGuests returns the sorted names of the guests of the selected services, except guests that are selected themselves.
 func otherGuests(s *store.Snapshot, stack string, selected []string) (guests []string) {
 	for _, v := range object.ServicesOf(s, stack) {
 		usesSelected := slices.Contains(selected, state.NetworkGroup(v.Spec)) && !slices.Contains(selected, store.NameOf(v))
@@ -33,7 +34,7 @@ func otherGuests(s *store.Snapshot, stack string, selected []string) (guests []s
 
 // noteWorkingGuests records the guests that have to work after d, and warns of those that it leaves down.
 func noteWorkingGuests(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
-	if d.Undoes != "" { // it has those of the deploy that it undoes
+	if d.Undoes != "" { // an undo has the guests of the deploy that it undoes
 		return
 	}
 	earlier := object.DeploysOf(s, d.Stack)
@@ -46,8 +47,9 @@ func noteWorkingGuests(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
 	}
 }
 
-// guestsToAwait returns the further working guests of the services that the undo of r writes, with their present specs.
-// It also names those that have crashed, which may not restart by themselves.
+// guestsToAwait returns the working guests of the services that the undo of r writes, with their present specs. It omits
+// guests that the undo already writes or removes. The second result names the guests that have crashed, which may not
+// restart by themselves.
 func (r *run) guestsToAwait(s *store.Snapshot, u deploy.Undo) (guests []*skep.StackService, crashed []string) {
 	for _, owner := range u.Services {
 		ids := deploy.WorkingGuests(deploy.ServiceOf(r.record, owner.Spec.Annotations.Name))

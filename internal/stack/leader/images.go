@@ -7,8 +7,9 @@ import (
 	"skep/internal/stack/imagechoice"
 )
 
-// settleImages gives the services that keep their images those that the stack has now, or is about to get.
-func (l *Leader) settleImages(r *apply.Request) error {
+// resolveKeptImages fills in the image of each service that the request marks as keeping its image. The service gets the image
+// that a running deploy is about to write, or else the image that is deployed now.
+func (l *Leader) resolveKeptImages(r *apply.Request) error {
 	running, err := l.running(r.Options.Name)
 	if err != nil {
 		return err
@@ -17,7 +18,8 @@ func (l *Leader) settleImages(r *apply.Request) error {
 	for _, other := range running {
 		isUnderWay := other.record.Outcome == skep.StackDeploy_PENDING && other.record.Undoes == ""
 		for _, service := range other.request.Services {
-			// Its other specs may be outdated, because a deploy of only some services can run at the same time.
+			// Only the changes that the running deploy has yet to write count. The specs of its other services may be
+			// outdated, because a deploy of only some services can run at the same time.
 			if s := deploy.ServiceOf(other.record, service.Spec.Annotations.Name); isUnderWay && s.GetChanged() && !s.GetWritten() {
 				pending = append(pending, service)
 			}

@@ -20,13 +20,14 @@ import (
 	"skep/store"
 )
 
-// Config is what the leader needs to run deploys. All fields are required.
+// Config is what the leader needs to run deploys. A field is required unless its comment says otherwise.
 type Config struct {
 	// Mixed reports whether the swarm has Docker managers, which would not continue a deploy.
 	Mixed func() bool
 	// Audit returns a context whose writes are recorded for the caller that it carries.
 	Audit func(context.Context) context.Context
-	// Restrict returns a context whose writes are reviewed as if its caller had just sent parts.
+	// Restrict returns a context in which each write is checked against the rights of the caller, as if the caller had just
+	// sent the given services, networks, secrets and configs.
 	Restrict func(ctx context.Context, parts []*skep.StackPart) context.Context
 	// CheckService returns why the caller in ctx may not give a service a spec.
 	CheckService func(context.Context, *store.Snapshot, *api.ServiceSpec) error
@@ -38,7 +39,8 @@ type Config struct {
 	BackUp func(context.Context, coverage.DeployBackup) (coverage.DeployBackupResult, error)
 	// HasWritten is needed only for third-party images.
 	HasWritten HasWritten
-	// LostImages returns those of some shipped images that no reachable manager has. It is needed only for such images.
+	// LostImages returns the given images that no reachable manager has. It is needed only for shipped images, which
+	// swarmctl uploads to the swarm instead of a registry.
 	LostImages func(ctx context.Context, images []string) []string
 	// Inspect, if set, gives the services of an unattended update their MountFacts.
 	Inspect func(context.Context, []*skep.StackService)
@@ -58,14 +60,15 @@ type Leader struct {
 	planner *plan.Planner
 	cfg     Config
 
-	// storing is held, within the turn, while a deploy is stored that its client can no longer withdraw.
-	storing lock
-	// turn is held while a step or a request reads and writes deploys. It guards the next three fields.
-	turn lock
+	// commitLock is locked while a submitted deploy is being stored, so that ListDeploys can wait for the commit. It is taken
+	// after deployLock.
+	commitLock lock
+	// deployLock serializes the steps and the requests that read and write deploys. It guards the next three fields.
+	deployLock lock
 	// runs caches the deploys by resource ID. The store has their state; see load.
 	runs map[string]*run
-	// choices holds the latest attempt to plan the return of an unattended update's data, by stack.
-	choices map[string]*choice
+	// plannings has the latest attempt to plan the rollback with data of an unattended update, by stack.
+	plannings map[string]*returnPlanning
 	// since is when this manager began to lead.
 	since time.Time
 
@@ -85,8 +88,8 @@ type report struct {
 // New returns a leader that predicts with planner, and writes to its store.
 func New(planner *plan.Planner, cfg Config) *Leader {
 	return &Leader{
-		planner: planner, cfg: cfg, storing: make(lock, 1), turn: make(lock, 1),
-		runs: map[string]*run{}, choices: map[string]*choice{}, reports: map[string]report{},
+		planner: planner, cfg: cfg, commitLock: make(lock, 1), deployLock: make(lock, 1),
+		runs: map[string]*run{}, plannings: map[string]*returnPlanning{}, reports: map[string]report{},
 	}
 }
 
@@ -116,11 +119,12 @@ func (l *Leader) Run(ctx context.Context) error {
 	return nil
 }
 
-// isSubmission reports whether a change stores a new deploy, or files that may never get one. It can commit after
-// its request has ended.
+// isSubmission reports whether a change has to wake Run: it stores a deploy, a rollback with data or an update, or a
+// deploy's request, which must be swept if no record follows. Run watches the store because a transaction can commit after
+// its RPC has been cancelled.
 func isSubmission(c store.Change) bool {
 	r, _ := c.New.(*api.Resource)
-	if r.GetKind() == state.DataRollbackKind || r.GetKind() == state.UnattendedUpdateKind { // a new one replaces the record of the last
+	if r.GetKind() == state.DataRollbackKind || r.GetKind() == state.UnattendedUpdateKind { // a new record overwrites the previous record
 		return true
 	}
 	return c.Old == nil && (r.GetKind() == state.DeployKind || r.GetKind() == state.DeployFilesKind)
@@ -128,18 +132,19 @@ func isSubmission(c store.Change) bool {
 
 // Begin starts a term. The time without a leader must not count against a deploy, so each gets its timeout again.
 func (l *Leader) Begin(ctx context.Context) error {
-	return l.turn.hold(ctx, func() error {
+	return l.deployLock.do(ctx, func() error {
 		l.since = l.planner.Now()
 		clear(l.runs)
-		clear(l.choices)
+		clear(l.plannings)
 		return nil
 	})
 }
 
 // Step advances every deploy, and reports whether any is still running.
 func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
-	err := l.turn.hold(ctx, func() error {
-		// An update goes first, so that it can stop its rollback, and start its services before another deploy writes them.
+	err := l.deployLock.do(ctx, func() error {
+		// Updates go first. An update can then cancel its rollback with data before the rollback advances, and start the
+		// services that it has stopped before another deploy writes them.
 		updating, updateErr := l.stepUpdates(ctx)
 		rollingBack, rollbackErr := l.stepDataRollbacks(ctx)
 		busy = updating || rollingBack
@@ -211,7 +216,7 @@ func withdrawal(s *store.Snapshot, d *skep.StackDeploy) string {
 // lock is a mutex that a request can stop waiting for. Its capacity is 1.
 type lock chan struct{}
 
-func (l lock) hold(ctx context.Context, f func() error) error {
+func (l lock) do(ctx context.Context, f func() error) error {
 	select {
 	case l <- struct{}{}:
 		defer func() { <-l }()

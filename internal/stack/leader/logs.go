@@ -10,7 +10,7 @@ import (
 	"skep/internal/workload/converge"
 )
 
-// logWatch reads the log of a service that holds up a deploy. A new leader begins again.
+// logWatch reads the log of a service that delays a deploy. A new leader begins again.
 type logWatch struct {
 	// taskID is the task that was starting when the watch began, or "".
 	taskID string
@@ -23,7 +23,8 @@ type logWatch struct {
 	latest  string
 }
 
-// readLogs starts the readings that are due, and adds the latest ones to the progress of a deploy by up.
+// readLogs starts the log reads that are due, and adds the latest lines to the progress of a deploy. It applies only to
+// deploys that 'swarmctl up' has started.
 func (l *Leader) readLogs(ctx context.Context, r *run, progress *skep.StackDeploy) {
 	if !r.record.Options.GetUp() {
 		return
@@ -31,8 +32,8 @@ func (l *Leader) readLogs(ctx context.Context, r *run, progress *skep.StackDeplo
 	now, troubled := l.planner.Now(), r.Troubled()
 	for _, service := range progress.Services {
 		w, starting := r.logs[service.Name], service.Wait.GetTaskId()
-		holdsUp := slices.Contains(troubled, service.Name)
-		if holdsUp && (w == nil || starting != "" && starting != w.taskID) {
+		isBlocking := slices.Contains(troubled, service.Name)
+		if isBlocking && (w == nil || starting != "" && starting != w.taskID) {
 			w = &logWatch{taskID: starting, since: now, delay: verdict.LogDelay, shown: map[string]bool{}}
 			r.logs[service.Name] = w
 		}
@@ -43,7 +44,7 @@ func (l *Leader) readLogs(ctx context.Context, r *run, progress *skep.StackDeplo
 			w.latest, w.reading = <-w.reading, nil
 		}
 		service.Log = w.latest
-		if waited := now.Sub(w.since).Abs(); holdsUp && w.reading == nil && waited >= w.delay {
+		if waited := now.Sub(w.since).Abs(); isBlocking && w.reading == nil && waited >= w.delay {
 			reading, serviceID := make(chan string, 1), service.Id
 			w.reading, w.delay = reading, 2*waited
 			l.checks.Go(func() { reading <- l.newLogLines(ctx, serviceID, w.shown) })

@@ -20,8 +20,8 @@ import (
 // imageQueryTimeout limits the wait for a node that may have an image.
 const imageQueryTimeout = 10 * time.Second
 
-// checkBuildsExist refuses a rollback that would start a build which no machine has. A backup has only the builds that
-// were in use, so a recovered swarm lacks those of its earlier revisions.
+// checkBuildsExist refuses a rollback that would start a built image which no machine has. A backup of the swarm's state
+// contains only the built images that were in use, so a recovered swarm lacks the images of earlier revisions.
 func (l *Leader) checkBuildsExist(ctx context.Context, r *apply.Request) error {
 	if !r.Options.Rollback {
 		return nil

@@ -21,18 +21,21 @@ import (
 	"skep/store"
 )
 
-// A migration is a service whose completion another awaits. A deploy that replaced its task, or restarted its database,
-// would stop it halfway, and so has to wait. Only the tasks decide that, because they can outlast their own deploy.
+// A migration is a service whose completion another service awaits. A deploy that replaced the migration's task, or
+// restarted its database, would interrupt the migration halfway, and so has to wait. The tasks show whether a migration is
+// running, because a task can outlast the deploy that started it.
 
-// migration is one that is under way.
+// migration is a migration that is running or about to start.
 type migration struct {
 	name string
 	// removed is set if the service is gone, and its task has yet to stop.
 	removed bool
 }
 
-// describe completes "waiting for".
-// Unlike a stop, the removal works whether or not the first deploy still runs. The waiting deploy creates the service again.
+// describe returns the text that follows "waiting for".
+//
+// For a hanging migration it advises 'service rm', because a stop is refused while the deploy that started the migration
+// still runs. The waiting deploy creates the removed service again.
 func (m migration) describe() string {
 	if m.removed {
 		return "the removed migration " + m.name + " to stop"
@@ -58,13 +61,13 @@ func (l *Leader) stillAwaitsMigration(ctx context.Context, r *apply.Request) (wa
 	if len(migrationsToRespect(l.planner.Store.Read(), r, l.planner.Now())) == 0 {
 		return nil, nil
 	}
-	err := l.turn.hold(ctx, func() error {
+	err := l.deployLock.do(ctx, func() error {
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.Options.Name, r.Options.Record.Id)); stored {
 			return nil
 		}
 		whole := wholeStack(r)
 		running, err := l.running(r.Options.Name)
-		if err != nil || slices.ContainsFunc(running, func(other *run) bool { return other.deploys(whole) }) {
+		if err != nil || slices.ContainsFunc(running, func(other *run) bool { return other.hasSameContent(whole) }) {
 			return err
 		}
 		p, err := l.planner.PredictValid(ctx, whole)
@@ -112,7 +115,9 @@ func migrationsToRespect(s *store.Snapshot, r *apply.Request, now time.Time) (fo
 	return found
 }
 
-// canComplete reports whether another service could await the completion of spec. In a project, it would be a job.
+// canComplete reports whether a service can run to completion, so that another service could await it. That is true of an
+// unscheduled job. Outside Compose projects, where such a service is always a job, it is also true of a service that is not
+// restarted after a successful exit.
 func canComplete(spec *api.ServiceSpec) bool {
 	if model.Job(spec) {
 		return !state.Scheduled(spec)
@@ -143,7 +148,8 @@ func runUnderWay(s *store.Snapshot, v *api.Service, now time.Time) (began time.T
 	if started {
 		return began, true
 	}
-	// It would start while the new deploy waits for the database, and be replaced after that.
+	// A migration that has yet to start counts too. Otherwise it would start while the new deploy waits for the database,
+	// and the new deploy would then replace it halfway.
 	c := object.Convergence(s, v)
 	return began, !rejected && c.State == skep.ServiceConvergence_PROGRESSING && c.Completed < c.Desired
 }
@@ -155,7 +161,7 @@ func isOfCurrentRun(v *api.Service, t *api.Task) bool {
 	return object.Live(t) || model.SameTask(t.Spec, v.Spec.Task)
 }
 
-// createdAt returns when t was created, or latest if that is earlier.
+// createdAt returns the earlier of two times: the creation of t, and the given limit.
 func createdAt(t *api.Task, latest time.Time) time.Time {
 	if at := t.GetMeta().GetCreatedAt().AsTime(); at.Before(latest) {
 		return at
@@ -163,7 +169,9 @@ func createdAt(t *api.Task, latest time.Time) time.Time {
 	return latest
 }
 
-// mayInterrupt reports whether the deploy of r has a say in the named migration, or changes what that may be using.
+// mayInterrupt reports whether the deploy of r could interrupt the named migration. The deploy must change or rerun a
+// service, and one of these must be true: r declares the migration, the changed service is the migration or one of its
+// dependencies, or the changed service has data.
 func mayInterrupt(r *apply.Request, p *plan.Prediction, migration string) bool {
 	needed := depends.Of(p.Before, r.Options.Name).WithDependencies([]string{migration})
 	for _, c := range p.Plan.Changes {

@@ -29,7 +29,8 @@ func (l *Leader) checkTagsStayed(ctx context.Context, r *apply.Request) error {
 		r.Options.Record.Restores, service, moved[service])
 }
 
-// pinMovedTags gives a rollback with data the earlier images instead. A deploy by hand would start them on the newer data.
+// pinMovedTags pins each moved tag of a rollback with data to the digest that the revision ran. Such a rollback is not
+// refused as in checkTagsStayed, because the advised deploy would start the earlier images on the newer data.
 func (l *Leader) pinMovedTags(ctx context.Context, r *apply.Request) {
 	moved := l.movedTags(ctx, r)
 	for _, service := range r.Services {

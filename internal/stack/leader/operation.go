@@ -33,7 +33,7 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 	if err := l.checkOperation(r); err != nil {
 		return nil, err
 	}
-	return &skep.OperateStackResponse{}, l.turn.hold(ctx, func() error {
+	return &skep.OperateStackResponse{}, l.deployLock.do(ctx, func() error {
 		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.Stack, r.Id)); stored {
 			return nil
 		}
@@ -41,7 +41,7 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 			_, _, err := l.planOperation(ctx, r)
 			return err
 		}
-		if err := l.giveWay(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String()), validate); err != nil {
+		if err := l.endUpdateForCommand(ctx, r.Stack, "a "+strings.ToLower(r.Operation.String()), validate); err != nil {
 			return err
 		}
 		if err := CheckNoDataRollback(l.planner.Store.Read(), r.Stack); err != nil {
@@ -51,7 +51,8 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		if err != nil {
 			return err
 		}
-		// A deploy ends a step after its undo, which is listed itself while it runs.
+		// Skip a deploy that is being undone: its undo is in the list while it runs, and the deploy itself ends only one
+		// step later.
 		older = slices.DeleteFunc(older, func(other *run) bool { return other.record.UndoId != "" })
 		if slices.ContainsFunc(older, func(other *run) bool { return other.record.Operation == skep.StackDeploy_DEPLOY }) {
 			return model.Errorf(model.Conflict, "stack %.80q is being deployed: wait with 'swarmctl stack wait %[1]s', "+
@@ -71,7 +72,7 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 		}
 		if r.Selected != nil {
 			older = slices.DeleteFunc(older, func(other *run) bool { return !other.overlaps(request) })
-			if err := checkLeavesNothingUndone(request, older); err != nil {
+			if err := checkNoUnfinishedOperation(request, older); err != nil {
 				return err
 			}
 		}
@@ -79,8 +80,8 @@ func (l *Leader) OperateStack(ctx context.Context, r *skep.OperateStackRequest) 
 	})
 }
 
-// checkLeavesNothingUndone refuses to replace operations that have yet to write other services than those of r.
-func checkLeavesNothingUndone(r *apply.Request, older []*run) error {
+// checkNoUnfinishedOperation refuses to replace an older operation that has yet to write a service which r does not include.
+func checkNoUnfinishedOperation(r *apply.Request, older []*run) error {
 	for _, other := range older {
 		for _, name := range deploy.Unwritten(other.record) {
 			if !r.Declares(store.KindService, name) {
@@ -187,7 +188,8 @@ func exitedNotes(members []deploy.Member) (notes []string) {
 	return notes
 }
 
-// failedRollbackNotes says how to confirm a repair. A start gives no revision an outcome.
+// failedRollbackNotes tells the user, after a failed rollback, to deploy once the stack works again. Only a deploy marks a
+// revision as succeeded; a start or a restart does not.
 func failedRollbackNotes(s *store.Snapshot, stack string) []string {
 	if newest := revision.Newest(revision.List(s, stack)); !newest.GetRollback() || newest.Outcome != skep.StackRevision_FAILED {
 		return nil

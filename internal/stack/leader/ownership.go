@@ -12,9 +12,10 @@ import (
 	"skep/store"
 )
 
-// noteWhoseImages records which services of the new deploy d run the owner's code, and which may migrate their data. That
-// decides how long their sites may fail. s must have the revision of d, which names its user.
-func (l *Leader) noteWhoseImages(d *skep.StackDeploy, s *store.Snapshot, p *plan.Prediction) {
+// classifyImages records, for each changed service of the new deploy d, whether it runs the user's own code rather than a
+// third-party image, and whether its new image may migrate data. Package deploy derives from these facts how long a site may
+// fail. The snapshot must already contain the revision of d, because the revision says which user has deployed.
+func (l *Leader) classifyImages(d *skep.StackDeploy, s *store.Snapshot, p *plan.Prediction) {
 	if d.Rollback || p.After == nil {
 		return
 	}

@@ -28,7 +28,7 @@ func (r *run) keepReturnPoints(_ *store.Store, tx *store.Tx, changes []store.Cha
 		earlier, _ := collection.ReturnPoints().Get(tx.Snapshot, state.ReturnPointID(r.record.Stack, name))
 		if earlier != nil && !owns(r.record, earlier) {
 			if !deploy.Touched(r.record)[name] {
-				continue // a retry or a login must not replace the point of another deploy
+				continue // a forced restart or new registry credentials must not replace the return point of another deploy
 			}
 			earlier = nil
 		}
@@ -47,7 +47,9 @@ func (r *run) keepReturnPoints(_ *store.Store, tx *store.Tx, changes []store.Cha
 	return nil
 }
 
-// judgeLastChange returns what the earlier deploys say about the spec of v, as in a [deploy.Observed]. v may be nil.
+// judgeLastChange examines the last deploy that wrote the present spec of v, which may be nil. The first result is true if
+// the spec counts as working, because an undo has restored it or its version has served. The second is true if the spec may
+// have broken a site that has not recovered.
 func (r *run) judgeLastChange(s *store.Snapshot, v *api.Service) (restored, breaksSite bool) {
 	if v == nil {
 		return false, false
@@ -72,8 +74,9 @@ func (r *run) judgeLastChange(s *store.Snapshot, v *api.Service) (restored, brea
 	return false, false
 }
 
-// keepRollbackTarget corrects the previous spec of a written service, which the control API has chosen by the tasks alone.
-// The service's own rollback, and the undo of a later deploy, return to that spec. next may be nil.
+// keepRollbackTarget corrects the PreviousSpec of a written service, to which 'service rollback' and the undo of a later
+// deploy go back. The control API chooses that spec from the states of the tasks, and so does not know that a spec has
+// broken a site or was restored by an undo. next may be nil.
 func keepRollbackTarget(tx *store.Tx, before deploy.Observed, next *api.Service) error {
 	old := before.Service
 	if next == nil || old.GetPreviousSpec() == nil {

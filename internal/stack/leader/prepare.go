@@ -22,8 +22,9 @@ import (
 	"skep/store"
 )
 
-// This file pulls the images of a stack before its deploy, with the jobs of pull.go. The jobs are its only state, so a
-// new leader continues. If the client leaves, they finish their pulls and expire like other held jobs.
+// This file pulls the images of a stack before its deploy, with the jobs of pull.go. The jobs are the only state, so a new
+// leader continues. If the client disconnects, the jobs finish their pulls and expire like other jobs that are never
+// started.
 
 const (
 	// preparationArgument tells the jobs of a preparation from those of a deploy, which removePulls removes.

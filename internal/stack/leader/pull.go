@@ -24,8 +24,9 @@ import (
 	"skep/store/collection"
 )
 
-// A service that needs the port, volume or room of a pruned one cannot be created beside it. So the leader first
-// pulls its image with a held one-off job on each node. The task of such a job is prepared and never started.
+// A new service that needs the port, the volume, or the CPU and memory of a pruned service can be created only after the
+// pruning. To keep the outage short, the leader first pulls the new image with a one-off job on each node. The task of such
+// a job is prepared and never started.
 
 const (
 	// pullCommand marks a pull job. No image has it, so nothing runs even if an older leader starts the task.
@@ -65,8 +66,9 @@ func (r *run) pullAhead(ctx context.Context, options *skep.StackOptions) (pullin
 	return pulling, nil
 }
 
-// pull reports whether the nodes that can run spec have its image. inUse holds the nodes on which the service
-// displaces a running task. Another node may lack the image, because an image can be built on a node.
+// pull reports whether the nodes that can run the service have finished pulling its image. The nodes in inUse are those on
+// which the service displaces a running task, and a failed pull there is an error. A failure on another node is tolerated,
+// unless all nodes fail, because an image that was built on one node cannot be pulled.
 func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]bool) (bool, error) {
 	if len(inUse) == 0 || spec.GetTask().GetContainer() == nil {
 		return true, nil

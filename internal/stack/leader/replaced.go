@@ -16,8 +16,8 @@ import (
 // An undo finds secrets and configs by name. A deploy user can delete an unused version, create it again, and make a deploy
 // fail. That user would then choose what a service with more privileges reads, even if an admin has started the deploy.
 
-// reviewReplacedFiles refuses to give a service such a file, unless the caller and everyone who may have created the file
-// could deploy that service.
+// reviewReplacedFiles refuses to give a service a secret or config that was created again, unless the caller and every user
+// who may have created it could deploy that service.
 func (r *run) reviewReplacedFiles(_ *store.Store, tx *store.Tx, changes []store.Change) error {
 	for _, c := range changes {
 		next, isService := c.New.(*api.Service)

@@ -9,8 +9,8 @@ import (
 	"skep/store"
 )
 
-// An undo is not limited by rights, because it returns to what its own deploy has found. These rules keep a user from
-// setting off, or taking over, the undo of somebody else.
+// An undo is not limited by rights, because it only restores the specs that its own deploy has found. These rules keep a
+// user from triggering, or inheriting, the undo of another user's deploy.
 
 // startedByOther reports whether the caller in ctx is a restricted user who has not started r.
 func (r *run) startedByOther(ctx context.Context) bool {
@@ -40,7 +40,8 @@ func (r *run) checkCancel(ctx context.Context) error {
 	return nil
 }
 
-// mayAttach reports whether the caller in ctx may add its options to r.
+// mayAttach reports whether the caller in ctx may join the running deploy r, which has the same content, instead of starting
+// another deploy. Joining merges the caller's options into r.
 func (r *run) mayAttach(ctx context.Context, options *skep.DeployOptions) bool {
 	asksForBackup := options.GetBackup() && !options.GetBackupIsDefault()
 	if asksForBackup && !r.record.Options.GetBackup() {

@@ -79,7 +79,8 @@ func (r *run) resume(s *store.Snapshot) {
 	files := r.files()
 	files.StackOrder = depends.Of(s, r.record.Stack)
 	r.Run = deploy.Resume(r.record, files, deploy.Takeover{Unrecorded: r.unrecordedWrites(s), At: l.since})
-	// A leader that does not run deploys may have come between, and served newer ones.
+	// A manager that does not run deploys may have been the leader meanwhile, and a client may then have run a newer deploy
+	// itself.
 	if expiredBeforeTerm && overtaken(s, r.record) {
 		r.Close(skep.StackDeploy_SUPERSEDED, "a newer deploy has changed the stack")
 	}
@@ -152,7 +153,7 @@ func (r *run) write(ctx context.Context, options *skep.StackOptions) (deploy.App
 		ctx = store.WithReview(ctx, r.reviewReplacedFiles)
 	}
 	d := l.planner.NewDeployment(r.request.With(r.withoutServices(options, pulling)), l.planner.Store)
-	// The stack was screened when it was submitted. The gate may refuse it while a manager is down.
+	// Skip the feature gate: the stack passed it on submission, and it may refuse the stack while a manager is down.
 	d.Screen, d.DeployID = nil, r.record.Id
 	if r.record.Undoes != "" {
 		r.acceptRollbacks(d)
@@ -211,7 +212,8 @@ func (r *run) failureDetails(ctx context.Context) string {
 // putDeploy stores a record and, once its outcome is final, that of its revision.
 func putDeploy(tx *store.Tx, d *skep.StackDeploy) error {
 	before, _ := collection.Deploys().Get(tx.Snapshot, state.DeployID(d.Stack, d.Id))
-	// An undo that has nothing to change gets the revision of the deploy that it undoes, which has failed all the same.
+	// An undo that changes nothing shares the revision of the failed deploy. The undo's success must not mark that revision
+	// as succeeded.
 	undone := func(r *skep.StackRevision) bool {
 		return d.Undoes != "" && r.RecordId == d.Undoes && r.Number == d.Revision
 	}

@@ -16,11 +16,13 @@ import (
 	"skep/store"
 )
 
-// A deploy is unfinished for as long as an old worker completes its job, while its version may have served for an hour.
-// The undo of a newer deploy must not go back past that version, not even for the worker, whose new task has yet to run.
+// A deploy stays unfinished while an old task stops slowly, such as a queue consumer that completes a long job. The new
+// version may have served visitors for an hour by then. The undo of a newer deploy must not restore anything older than that
+// version, not even for the consumer, whose new task has yet to run.
 
-// noteServed marks the unfinished deploys of a stack whose version serves. older are those that a new deploy is about to
-// replace, which stores their records.
+// noteServed sets Served on each unfinished or timed-out deploy whose version serves visitors, so that a new deploy does not
+// inherit its return points. The deploys in older are changed only in memory: Leader.start stores their records when the new
+// deploy replaces them.
 func (l *Leader) noteServed(ctx context.Context, stack string, older []*run, before baseline) error {
 	s, now := l.planner.Store.Read(), l.planner.Now()
 	for _, other := range older {
@@ -39,7 +41,8 @@ func (l *Leader) noteServed(ctx context.Context, stack string, older []*run, bef
 	return nil
 }
 
-// serves reports whether the changes of d work, as far as a slow stop lets them run, and its sites do too.
+// serves reports whether the version of d is in service although d has not succeeded. The sites must work. In addition,
+// either d is in its watch, or a changed service runs the new version and d waits only for old tasks that stop slowly.
 func serves(s *store.Snapshot, d *skep.StackDeploy, before baseline, now time.Time) bool {
 	if d.Operation != skep.StackDeploy_DEPLOY || d.Undoes != "" || !sitesWork(d, before) {
 		return false
@@ -55,7 +58,7 @@ func serves(s *store.Snapshot, d *skep.StackDeploy, before baseline, now time.Ti
 		}
 		if !service.Written {
 			if slices.Contains(d.Portless, service.Name) {
-				continue // such as a scheduler that depends on the worker; it has no visitors, and keeps what it has
+				continue // such as a scheduler that depends on the consumer; it has no visitors, and keeps its spec
 			}
 			return false
 		}
@@ -78,7 +81,7 @@ func serves(s *store.Snapshot, d *skep.StackDeploy, before baseline, now time.Ti
 	return runsNewVersion && awaitsStop
 }
 
-// sitesWork reports whether every site that d answers for has just worked, and none fails its own check.
+// sitesWork reports whether every site that d awaits works in the new baseline, and d has recorded no failing site.
 func sitesWork(d *skep.StackDeploy, before baseline) bool {
 	for _, st := range d.Sites {
 		isSame := func(other *skep.AwaitedSite) bool { return other.Service == st.Service && other.Host == st.Host }

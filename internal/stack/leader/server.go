@@ -14,11 +14,12 @@ import (
 	"skep/store/collection"
 )
 
-// ListDeploys returns the deploys of a stack. It leaves out ended ones that a client's own deploy has outdated.
+// ListDeploys returns the deploys of a stack. It omits an ended deploy if a client has since run a deploy without the leader
+// (see [Leader.Declines]).
 func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*skep.ListDeploysResponse, error) {
 	if r.GetId() == "" {
 		// A client that has just interrupted its deploy must find that one, and not the one before.
-		if err := l.storing.hold(ctx, func() error { return nil }); err != nil {
+		if err := l.commitLock.do(ctx, func() error { return nil }); err != nil {
 			return nil, err
 		}
 	}
@@ -39,7 +40,7 @@ func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*
 			deploys[i] = proto.CloneOf(l.reports[id].StackDeploy)
 		}
 		deploys[i].Caller = &skep.CallerMetadata{Name: d.Caller.GetName()} // its rights may name other stacks
-		showForeignSites(ctx, deploys[i])
+		adaptForeignSites(ctx, deploys[i])
 	}
 	return &skep.ListDeploysResponse{Deploys: deploys, DataRollback: shownDataRollback(ctx, s, r.GetStack())}, nil
 }
@@ -50,7 +51,7 @@ func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) 
 	if caller := access.From(ctx); caller != nil && caller.Name != "" {
 		user = caller.Name
 	}
-	return &skep.CancelDeployResponse{}, l.turn.hold(ctx, func() error {
+	return &skep.CancelDeployResponse{}, l.deployLock.do(ctx, func() error {
 		if b := runningDataRollback(l.planner.Store.Read(), r.GetStack()); b != nil && b.Id == r.GetId() {
 			return l.cancelDataRollback(ctx, b, user)
 		}

@@ -15,13 +15,15 @@ import (
 	"skep/store"
 )
 
-// Sites requests sites from their tasks and proxies. Its methods can take long, so they are not called within the turn.
+// Sites sends requests to sites, through their tasks and proxies. Its methods can be slow, so they are called without
+// deployLock.
 type Sites interface {
 	// Working returns the sites of the named services that work, and a note for each that cannot be checked.
 	Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string)
-	// Check returns a sighting of each site.
+	// Check probes each site once, and returns the results in the same order.
 	Check(ctx context.Context, s *store.Snapshot, sites []*skep.AwaitedSite) []verdict.Sighting
-	// Ended asks the nodes of some tasks, and returns those whose containers do not run, and those whose nodes have not answered.
+	// Ended asks the nodes about the given tasks. It returns the tasks whose containers do not run, and the tasks whose
+	// nodes have not answered.
 	Ended(ctx context.Context, s *store.Snapshot, tasks []*api.Task) (ended, unanswered []*api.Task)
 	// Listening returns the addresses on which services listen, by name. It omits those that cannot be read.
 	Listening(ctx context.Context, services []*api.Service) map[string][]string
@@ -87,8 +89,9 @@ func sitesOf(s *store.Snapshot, stack string) (sites []*skep.AwaitedSite) {
 	return sites
 }
 
-// showForeignSites removes the sites of other stacks from d, or names those that have failed if the caller is an admin.
-func showForeignSites(ctx context.Context, d *skep.StackDeploy) {
+// adaptForeignSites adapts d to the caller's rights. For a restricted user, it removes the sites of other stacks. For an
+// admin, it keeps them, and appends their failures to the cause.
+func adaptForeignSites(ctx context.Context, d *skep.StackDeploy) {
 	if access.From(ctx).Restricted() {
 		d.Sites = slices.DeleteFunc(d.Sites, (*skep.AwaitedSite).GetForeign)
 		return

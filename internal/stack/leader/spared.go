@@ -17,7 +17,8 @@ import (
 	"skep/store"
 )
 
-// This file reads the facts from which package deploy decides which services an undo spares.
+// This file collects the facts from which package deploy decides which services an undo spares. A spared service keeps its
+// new image, because the old image might not read data that the new image has converted.
 
 // writtenServices returns, by name, the services that r has written. Its undo would give them the specs in targets.
 func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) map[string]deploy.Written {
@@ -42,7 +43,7 @@ func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) m
 			lacksBackup := len(r.record.Unsaved) > 0 && thirdparty.IsPulled(s, reports, v)
 			w.ThirdParty = (lacksBackup || thirdparty.Runs(s, reports, v)) && !thirdparty.IsExempt(v)
 			w.Late = slices.ContainsFunc(waits[p.Service], func(w state.Wait) bool { return w.Late })
-			w.HasDataToItself = hasDataWithout(s, v, func(other *api.Service) bool { return !state.IsOneOff(other.Spec) })
+			w.HasDataToItself = hasUnsharedData(s, v, func(other *api.Service) bool { return !state.IsOneOff(other.Spec) })
 		}
 		written[p.Service] = w
 	}
@@ -70,11 +71,11 @@ func hasStartedImage(s *store.Snapshot, v *api.Service) bool {
 	return false
 }
 
-// hasDataWithout reports whether v writes to named data that none of the other services which count mounts.
-func hasDataWithout(s *store.Snapshot, v *api.Service, counts func(other *api.Service) bool) bool {
+// hasUnsharedData reports whether v writes to a named volume or a host folder that no other relevant service mounts.
+func hasUnsharedData(s *store.Snapshot, v *api.Service, isRelevant func(other *api.Service) bool) bool {
 	return slices.ContainsFunc(readiness.DataMounts(v.Spec.Task), func(m *api.Mount) bool {
 		for other := range s.Services.All() {
-			if other.Id != v.Id && counts(other) && readiness.Mounts(other.Spec, m) {
+			if other.Id != v.Id && isRelevant(other) && readiness.Mounts(other.Spec, m) {
 				return false
 			}
 		}
@@ -82,14 +83,16 @@ func hasDataWithout(s *store.Snapshot, v *api.Service, counts func(other *api.Se
 	})
 }
 
-// keepsImageDespite reports whether no undo goes back past the image of v for a broken site. That is so for a database,
-// but not for an application that shares all its data with the site's web server.
+// keepsImageDespite reports whether an undo would leave v its new image although the site st is broken. For example, a
+// database may have converted its volume to a new format, which the old image cannot read. The result is true if the image
+// of v has changed and v has data that the site's service does not mount. It is false for an application that shares all its
+// data with the site's web server.
 func keepsImageDespite(s *store.Snapshot, v *api.Service, st *skep.AwaitedSite) bool {
 	sameImage := imageOf(v.Spec.GetTask()) == imageOf(v.PreviousSpec.GetTask())
 	if sameImage || st.Service == store.NameOf(v) || !state.FromCompose(v.Spec) || model.Job(v.Spec) {
 		return false
 	}
-	return hasDataWithout(s, v, func(other *api.Service) bool { return store.NameOf(other) == st.Service })
+	return hasUnsharedData(s, v, func(other *api.Service) bool { return store.NameOf(other) == st.Service })
 }
 
 func imageOf(task *api.TaskSpec) string { return task.GetContainer().GetImage() }
@@ -111,7 +114,7 @@ func (r *run) resumeSpared(ctx context.Context, name string) error {
 	})
 }
 
-// resumeUpdate resumes the update of a service, if that is paused.
+// resumeUpdate resumes the rolling update of a service, if the rolling update is paused.
 func resumeUpdate(tx *store.Tx, name string) error {
 	v, _ := tx.Services.Named(name)
 	resumed, paused := model.Resumed(v, tx.Now())

@@ -16,8 +16,8 @@ import (
 // A start often follows a repair, such as a restore. It replaces no spec, so the status of a service can still show the
 // crashes or the failed update from before.
 
-// statusSince returns the status c of v without a failure that precedes the start which began at some time. The start
-// then waits until the tasks have lasted, or fail again.
+// statusSince returns the status c of v, ignoring failures from before the start operation began. The operation then waits
+// until the tasks have stayed up for a while, or fail again.
 func statusSince(s *store.Snapshot, v *api.Service, c *skep.ServiceConvergence, began, now time.Time) *skep.ServiceConvergence {
 	if c.State != skep.ServiceConvergence_FAILED || !failedOnlyBefore(s, v, c, began) {
 		return c
@@ -26,7 +26,7 @@ func statusSince(s *store.Snapshot, v *api.Service, c *skep.ServiceConvergence, 
 	c.State = skep.ServiceConvergence_PROGRESSING
 	c.Reason = "it has failed before, so its tasks have to last"
 	c.FailedTaskId = ""
-	// The other failures end by themselves once a task has lasted, but a pause does not.
+	// Other failures clear once a task has stayed up, but a paused rolling update stays paused.
 	haveLasted := c.UpToDate == c.Desired && now.Sub(c.RunningSince.AsTime()) >= taskhistory.MinRecovery
 	if model.UpdatePaused(v) && haveLasted {
 		c.State = skep.ServiceConvergence_CONVERGED

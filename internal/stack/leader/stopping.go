@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// promptStop is how long a task may take to stop without counting as slow. Most are gone by then, and a pause
-	// for them would only add writes to a deploy.
+	// promptStop is how long a task may take to stop without counting as slow. Most tasks have ended by then, and pausing
+	// the deploy's timeout for them would only add writes to the store.
 	promptStop = 2 * time.Second
 	// killMargin is how long after its grace period an engine may take to kill a task, and to report that.
 	killMargin = 10 * time.Second

@@ -43,7 +43,8 @@ func pointsOf(s *store.Snapshot, d *skep.StackDeploy) []*skep.ReturnPoint {
 	return slices.DeleteFunc(collection.ReturnPoints().All(s), func(p *skep.ReturnPoint) bool { return !owns(d, p) })
 }
 
-// pointsToUndo leaves out the services that the deploy has only retried or given a login.
+// pointsToUndo returns the return points of d. It omits the services that d has only restarted or given registry
+// credentials.
 func pointsToUndo(s *store.Snapshot, d *skep.StackDeploy) []*skep.ReturnPoint {
 	touched := deploy.Touched(d)
 	return slices.DeleteFunc(pointsOf(s, d), func(p *skep.ReturnPoint) bool { return !touched[p.Service] })
@@ -128,12 +129,12 @@ func unneeded(s *store.Snapshot) (ids []string) {
 	}
 	for _, b := range collection.DataRollbacks().All(s) {
 		for i := range b.Pieces {
-			pieces[state.DeployPieceID(filesOf(b), i)] = b.Phase != skep.DataRollback_ENDED
+			pieces[state.DeployPieceID(rollbackFilesKey(b), i)] = b.Phase != skep.DataRollback_ENDED
 		}
 	}
 	for _, u := range collection.UnattendedUpdates().All(s) {
 		for i := range u.Pieces {
-			pieces[state.DeployPieceID(filesOfUpdate(u), i)] = u.Phase != skep.UnattendedUpdate_ENDED
+			pieces[state.DeployPieceID(updateFilesKey(u), i)] = u.Phase != skep.UnattendedUpdate_ENDED
 		}
 	}
 	for r := range s.ResourcesOf(state.DeployFilesKind) {
@@ -151,7 +152,7 @@ func unneeded(s *store.Snapshot) (ids []string) {
 
 // Forget removes the deploys of a stack. Those that are running end without an undo.
 func (l *Leader) Forget(ctx context.Context, stack string) error {
-	return l.turn.hold(ctx, func() error {
+	return l.deployLock.do(ctx, func() error {
 		if err := l.closeForRemoval(ctx, stack, "the stack was removed"); err != nil {
 			return err
 		}
@@ -180,8 +181,11 @@ func (l *Leader) closeForRemoval(ctx context.Context, stack, cause string) error
 	return l.closeUpdate(ctx, stack, cause)
 }
 
-// CloseDeploys ends every stored deploy without another write to its stack. The state of a restored swarm may be
-// much older than what its nodes run. Only the services that an unattended update has stopped are started again.
+// CloseDeploys ends every stored deploy, rollback with data and unattended update after a restore of the swarm. It neither
+// continues nor undoes them, because the restored state may be much older than what the nodes run.
+//
+// It starts the services that an unattended update has stopped, unless the update's rollback with data was past PREPARING.
+// Such a stack stays stopped, because its specs may not match its data.
 func CloseDeploys(ctx context.Context, in *store.Store) error {
 	for _, b := range collection.DataRollbacks().All(in.Read()) {
 		if err := in.Update(ctx, func(tx *store.Tx) error { return closeDataRollback(tx, b.Stack, "the swarm was restored") }); err != nil {

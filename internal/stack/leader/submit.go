@@ -62,19 +62,19 @@ func (l *Leader) Submit(ctx context.Context, r *apply.Request) (response *skep.A
 		return nil, err
 	}
 	before := l.baselineOf(ctx, r)
-	err := l.turn.hold(ctx, func() (err error) {
-		response, err = l.submitInTurn(ctx, r, before)
+	err := l.deployLock.do(ctx, func() (err error) {
+		response, err = l.submitLocked(ctx, r, before)
 		return err
 	})
 	return response, err
 }
 
-func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before baseline) (*skep.ApplyStackResponse, error) {
+func (l *Leader) submitLocked(ctx context.Context, r *apply.Request, before baseline) (*skep.ApplyStackResponse, error) {
 	name, record := r.Options.Name, r.Options.Record
 	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
 	}
-	if err := l.settleImages(r); err != nil {
+	if err := l.resolveKeptImages(r); err != nil {
 		return nil, err
 	}
 	whole := wholeStack(r)
@@ -82,7 +82,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 		_, err := l.predictSubmission(ctx, whole, before)
 		return err
 	}
-	if err := l.giveWay(ctx, name, "a deploy", validate); err != nil {
+	if err := l.endUpdateForCommand(ctx, name, "a deploy", validate); err != nil {
 		return nil, err
 	}
 	if err := CheckNoDataRollback(l.planner.Store.Read(), name); err != nil {
@@ -101,7 +101,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request, before base
 		return nil, err
 	}
 	doesTheSame := func(other *run) bool {
-		return other.deploys(whole) && deploy.Covers(other.record, p.Plan) && other.mayAttach(ctx, r.Options.Deploy)
+		return other.hasSameContent(whole) && deploy.Covers(other.record, p.Plan) && other.mayAttach(ctx, r.Options.Deploy)
 	}
 	if i := slices.IndexFunc(running, doesTheSame); i >= 0 {
 		same := running[i]
@@ -168,12 +168,12 @@ func wholeStack(r *apply.Request) *apply.Request {
 	})
 }
 
-// startFor starts a deploy for the caller in ctx, unless that has left.
+// startFor starts a deploy for the caller in ctx, unless the caller has already disconnected.
 func (l *Leader) startFor(ctx context.Context, d *skep.StackDeploy, r *apply.Request, record *skep.StackRecord, p *plan.Prediction, older []*run) error {
 	if c := access.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
-	return l.storing.hold(ctx, func() error {
+	return l.commitLock.do(ctx, func() error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -206,7 +206,7 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Reques
 		delete(l.runs, other.stored.Id)
 	}
 	deploy.Inherit(d, slices.Sorted(maps.Keys(inherited)))
-	l.noteWhoseImages(d, l.planner.Store.Read(), p)
+	l.classifyImages(d, l.planner.Store.Read(), p)
 	noteWorkingGuests(d, l.planner.Store.Read(), l.planner.Now())
 	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, other := range older {
@@ -247,8 +247,9 @@ func (l *Leader) running(stack string) ([]*run, error) {
 	return found, nil
 }
 
-// deploys reports whether r writes the same stack as a request, and has met no failure that it could retry.
-func (r *run) deploys(other *apply.Request) bool {
+// hasSameContent reports whether r has the same options and content as the request, is no undo, and has not failed. After a
+// failure, the same request has to start a new deploy, which tries again.
+func (r *run) hasSameContent(other *apply.Request) bool {
 	return r.record.Outcome == skep.StackDeploy_PENDING && r.record.Undoes == "" && proto.Equal(r.request.Options, other.Options) &&
 		slices.EqualFunc(r.request.Parts, other.Parts, samePart)
 }
@@ -267,7 +268,8 @@ func samePart(a, b *skep.StackPart) bool {
 	return proto.Equal(x, y)
 }
 
-// overlaps reports whether a request has a say in a service that r writes, even if it would leave that as it is.
+// overlaps reports whether the request declares, or could prune, a service that r writes. The request need not change that
+// service.
 func (r *run) overlaps(other *apply.Request) bool {
 	for name := range deploy.Touched(r.record) {
 		if other.Options.Prune || other.Declares(store.KindService, name) {

@@ -23,11 +23,11 @@ import (
 	"skep/store/collection"
 )
 
-// This file runs an unattended update as far as its deploy. STATES.md has its phases.
+// This file runs an unattended update up to its deploy. STATES.md has the phases.
 //
-// The record only says which operation comes next: a backup, the deploy, or a rollback with data. Each of those keeps its
-// own state. Every step reads the record from the store, and can be repeated. Every end leads through finish, which starts
-// what the update has stopped and releases its visitors.
+// The record only says which operation comes next: a backup, the deploy, or a rollback with data. Each operation keeps its
+// own state. Every step reads the record from the store, and can be repeated. An update ends through finish, or through
+// abandonUpdate if it has to end at once. Both start the services that leftStopped names, and release the visitors.
 
 // update is one step of a stored update.
 type update struct {
@@ -35,8 +35,9 @@ type update struct {
 	record *skep.UnattendedUpdate
 }
 
-// filesOfUpdate returns the owner of an update's stored files. The deploy with the ID of the update has its own.
-func filesOfUpdate(u *skep.UnattendedUpdate) *skep.StackDeploy {
+// updateFilesKey returns a placeholder record, which serves as the key under which the update stores the stack as it was
+// before. The ID has a suffix, because the update's deploy stores its own request under the update's ID.
+func updateFilesKey(u *skep.UnattendedUpdate) *skep.StackDeploy {
 	return &skep.StackDeploy{Stack: u.Stack, Id: u.Id + " before", Pieces: u.Pieces}
 }
 
@@ -77,7 +78,7 @@ func (u *update) step(ctx context.Context) error {
 		return u.enter(ctx, skep.UnattendedUpdate_DEPLOYING)
 	}
 	err := u.approachDeploy(ctx)
-	if err == nil || mayPass(ctx, err) {
+	if err == nil || isTransient(ctx, err) {
 		return err
 	}
 	return u.finish(ctx, skep.UnattendedUpdate_UNCHANGED, err.Error())
@@ -138,7 +139,7 @@ func (u *update) approachDeploy(ctx context.Context) error {
 
 // readBefore returns the stack as the update has found it.
 func (u *update) readBefore() (*apply.Request, error) {
-	r, err := readFiles(u.planner.Store.Read(), filesOfUpdate(u.record))
+	r, err := readFiles(u.planner.Store.Read(), updateFilesKey(u.record))
 	if err != nil {
 		return nil, model.Errorf(model.Precondition, "%v", err)
 	}
@@ -161,8 +162,9 @@ func changedService(s *store.Snapshot, r *apply.Request) string {
 	return ""
 }
 
-// whilePreparing does all that it can while the stack serves. The last pass is ready before anything stops, so that no
-// visitor waits for another use of the repository.
+// whilePreparing does the work that needs no downtime: it pulls the images, makes the backup's first pass, and starts the
+// last pass. The last pass reports Ready once it only waits for the services to stop. Nothing stops before then, so visitors
+// never wait while another operation uses the backup repository.
 func (u *update) whilePreparing(ctx context.Context, before *apply.Request) error {
 	switch {
 	case len(u.record.Pulls) > 0:
@@ -237,14 +239,15 @@ func (u *update) backUp(ctx context.Context, b coverage.DeployBackup) (coverage.
 	return result, nil
 }
 
-// whilePausing stops the deferred services first. A worker may take minutes, and the visitors do not wait for that.
+// whilePausing stops the deferred services that have no route, and then begins to hold the visitors. A queue consumer may
+// take minutes to stop, and the visitors should not wait for that. Deferred services with a route stop in whileStopping.
 func (u *update) whilePausing(ctx context.Context) error {
 	s := u.planner.Store.Read()
-	workers := slices.DeleteFunc(slices.Clone(u.record.Stopped), func(name string) bool {
+	withoutRoute := slices.DeleteFunc(slices.Clone(u.record.Stopped), func(name string) bool {
 		v, _ := s.Services.Named(name)
 		return !slices.Contains(u.record.Draft.Unattended.Deferred, name) || hasRoute(v.GetSpec())
 	})
-	if stopped, err := u.stop(ctx, workers); err != nil || !stopped {
+	if stopped, err := u.stop(ctx, withoutRoute); err != nil || !stopped {
 		return err
 	}
 	if !u.record.Draft.Unattended.Held {

@@ -20,7 +20,8 @@ type evidence int
 const (
 	// noEvidence is a failure for which nothing was learned of the image, as when its node does not respond.
 	noEvidence evidence = iota
-	// suspicion may have a cause that passes, such as the load of the machine. The image gets a second night, but no third.
+	// suspicion is a failure that may have a transient cause, such as the load of the machine. The image is tried once more,
+	// and rejected if it fails again.
 	suspicion
 	proof
 )

@@ -32,7 +32,7 @@ func (u *update) deploy(ctx context.Context, before *apply.Request) error {
 		return err
 	}
 	unscreened := *u.planner
-	unscreened.Screen = nil // the stack was screened when the update began, and the gate may refuse it while a manager is down
+	unscreened.Screen = nil // skip the feature gate: the stack has passed it, and it may refuse while a manager is down
 	p, err := unscreened.PredictValid(ctx, r)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (u *update) deploy(ctx context.Context, before *apply.Request) error {
 	}
 	d.Services, d.StartedAt, d.Deadline = planned.Services, planned.StartedAt, planned.Deadline
 	record := &skep.StackRecord{Id: d.Id, Message: fmt.Sprintf("%.120s", "new image for "+strings.Join(d.Unattended.Updated, ", "))}
-	if err := u.storing.hold(ctx, func() error { return u.start(ctx, d, r, record, p, nil) }); err != nil {
+	if err := u.commitLock.do(ctx, func() error { return u.start(ctx, d, r, record, p, nil) }); err != nil {
 		return err
 	}
 	return u.enter(ctx, skep.UnattendedUpdate_DEPLOYING)
@@ -76,7 +76,8 @@ func keepPointsOfStopped(tx *store.Tx, d *skep.StackDeploy) error {
 	return nil
 }
 
-// statusWhileWatched returns the status c of v as a failure if its new image has crashed during the watch. u may be nil.
+// statusWhileWatched returns the status c of v, changed to a failure if the new image has crashed during the watch: the two
+// minutes for which an update's deploy observes the started services. u may be nil.
 func statusWhileWatched(s *store.Snapshot, v *api.Service, c *skep.ServiceConvergence, u *skep.UnattendedDeploy) *skep.ServiceConvergence {
 	isWatched := u.GetWatchedSince() != nil && slices.Contains(u.Updated, store.NameOf(v)) && !model.Job(v.Spec)
 	if !isWatched || c.Restarts == 0 || c.State == skep.ServiceConvergence_FAILED {
@@ -147,12 +148,13 @@ func (u *update) updateDeferred(ctx context.Context, d *skep.StackDeploy) error 
 	return nil
 }
 
-// noteProgress stores what the tasks show only for a while, and releases the visitors.
+// noteProgress copies facts into the update's record before the task history drops them: whether a new image has started,
+// and why the deploy has failed. It also releases the visitors once the deploy no longer needs them held.
 func (u *update) noteProgress(ctx context.Context, d *skep.StackDeploy) error {
 	s, stored := u.planner.Store.Read(), proto.CloneOf(u.record)
 	u.record.Revision = d.Revision
 	u.record.ImageStarted = u.record.ImageStarted || hasStartedAny(s, u.record.Images, u.record.StartedAt.AsTime())
-	if isNews := deploy.Decided(d) && u.record.Cause == ""; isNews && d.Outcome != skep.StackDeploy_SUCCEEDED {
+	if justDecided := deploy.Decided(d) && u.record.Cause == ""; justDecided && d.Outcome != skep.StackDeploy_SUCCEEDED {
 		u.record.Cause = failureOf(d, nil)
 		u.record.Log = deploy.LastLines(d.Text)
 		u.record.ImageFailed = blamesImage(s, u.record, d)
@@ -242,7 +244,8 @@ func causeOf(d *skep.StackDeploy) string {
 	return fmt.Sprintf("the services were not ready after %.0f minutes (%s)", updateTimeout.Minutes(), strings.Join(unfinished, "; "))
 }
 
-// finishUpdated warns if the rest of the backup, for which the deploy has not waited, has failed.
+// finishUpdated ends a successful update. The deploy began as soon as the last pass had saved the data, while the backup
+// went on to write its manifest and apply its retention. A failure of those steps becomes a warning.
 func (u *update) finishUpdated(ctx context.Context) error {
 	if !u.record.NeedsBackup {
 		return u.finish(ctx, skep.UnattendedUpdate_UPDATED, "")

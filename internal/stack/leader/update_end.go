@@ -20,8 +20,8 @@ import (
 	"skep/store/collection"
 )
 
-// This file ends an unattended update, by itself or for another command. The outcome is stored before any service starts,
-// so a new leader never continues with a backup that a writer has outdated.
+// This file ends an unattended update, by itself or for another command. The outcome is stored before any service starts.
+// Otherwise a new leader could continue the update with a backup that lacks what the started service has written.
 
 // resumePatience is how long the visitors stay held while the old version starts again, after an update was given up.
 const resumePatience = 2 * time.Minute
@@ -34,7 +34,7 @@ func (u *update) finish(ctx context.Context, outcome skep.UnattendedUpdate_Outco
 		}
 	}
 	if u.record.Phase >= skep.UnattendedUpdate_DEPLOYING && outcome != skep.UnattendedUpdate_SUPERSEDED {
-		if err := u.settleStopped(u.cfg.Audit(ctx)); err != nil {
+		if err := u.completeStoppedRollouts(u.cfg.Audit(ctx)); err != nil {
 			return err
 		}
 	}
@@ -44,16 +44,17 @@ func (u *update) finish(ctx context.Context, outcome skep.UnattendedUpdate_Outco
 	return u.whileResuming(ctx)
 }
 
-// settleStopped ends the rollout of each updated service that stays stopped. No task would ever finish that, so a start or
-// the undo of a later update could return to an older image than the other services have.
-func (u *update) settleStopped(ctx context.Context) error {
+// completeStoppedRollouts drops the previous spec and the rolling update's status of each updated service that the user has stopped. A
+// stopped service has no task that would complete its rolling update, so a start or a later undo could otherwise give it an
+// older image than the other services have.
+func (u *update) completeStoppedRollouts(ctx context.Context) error {
 	s := u.planner.Store.Read()
 	for _, v := range object.ServicesOf(s, u.record.Stack) {
 		name := store.NameOf(v)
 		if u.record.Images[name] == "" || !u.staysStopped(s, name) {
 			continue
 		}
-		if err := forgetPast(ctx, u.planner.Store, v.Id); err != nil {
+		if err := dropOtherSpecs(ctx, u.planner.Store, v.Id); err != nil {
 			return err
 		}
 	}
@@ -128,7 +129,7 @@ func leftStopped(s *store.Snapshot, u *skep.UnattendedUpdate) []string {
 		return nil
 	case b.GetId() != returnID(u.Id):
 		return u.Stopped
-	case b.Outcome == skep.DataRollback_INCOMPLETE: // only some data has returned, so either version could damage it
+	case b.Outcome == skep.DataRollback_INCOMPLETE: // the data may be only partly restored, so either version could damage it
 		return nil
 	}
 	return slices.Concat(u.Stopped, b.Resumable)
@@ -149,7 +150,7 @@ func (u *update) whileResuming(ctx context.Context) error {
 	if u.awaitsOldVersion() {
 		return nil
 	}
-	delete(u.choices, u.record.Stack)
+	delete(u.plannings, u.record.Stack)
 	return endUpdate(ctx, u.planner.Store, u.record)
 }
 
@@ -208,10 +209,16 @@ func abandonUpdate(ctx context.Context, in *store.Store, u *skep.UnattendedUpdat
 	return endUpdate(ctx, in, u)
 }
 
-// giveWay ends the update of a stack for a command of the caller in ctx. While a deploy of the update runs, the usual rules
-// decide whether the command replaces that, and the update ends with it. A return of the data that has begun to stop
-// the stack goes on. So does the update if validate refuses the command.
-func (l *Leader) giveWay(ctx context.Context, stack, command string, validate func() error) error {
+// endUpdateForCommand ends the running update of a stack, so that a command of the caller in ctx can run. The update continues in these
+// cases:
+//
+// The caller may not deploy the stack, or validate refuses the command.
+//
+// A deploy of the update is running. The usual rules then decide whether the command replaces that deploy, and the update
+// ends when its deploy does.
+//
+// The update's rollback with data has begun to stop the stack.
+func (l *Leader) endUpdateForCommand(ctx context.Context, stack, command string, validate func() error) error {
 	record := runningUpdate(l.planner.Store.Read(), stack)
 	if caller := access.From(ctx); record == nil || caller.Restricted() && !caller.Deploys(stack) {
 		return nil
@@ -220,7 +227,8 @@ func (l *Leader) giveWay(ctx context.Context, stack, command string, validate fu
 	if err != nil {
 		return err
 	}
-	// A deploy ends a step after its undo, which is listed itself while it runs.
+	// Skip a deploy that is being undone: its undo is in the list while it runs, and the deploy itself ends only one step
+	// later.
 	if slices.ContainsFunc(running, func(r *run) bool { return isOfUpdate(r) && r.record.UndoId == "" }) {
 		return nil
 	}
@@ -263,14 +271,15 @@ func (l *Leader) closeUpdate(ctx context.Context, stack, cause string) error {
 		}
 	}
 	u := &update{Leader: l, record: record}
-	if err := u.concludeFor(ctx, cause); err != nil {
+	if err := u.decideBeforeAbandoning(ctx, cause); err != nil {
 		return err
 	}
 	return abandonUpdate(l.cfg.Audit(ctx), l.planner.Store, u.record, cause)
 }
 
-// concludeFor prepares an update to be abandoned. One whose deploy has just ended gets the outcome of that.
-func (u *update) concludeFor(ctx context.Context, cause string) error {
+// decideBeforeAbandoning gives an update its outcome before abandonUpdate ends it. If the update's deploy has just ended, the result of
+// the deploy decides. An update that has not reached its deploy is superseded.
+func (u *update) decideBeforeAbandoning(ctx context.Context, cause string) error {
 	switch {
 	case u.record.Phase == skep.UnattendedUpdate_DEPLOYING:
 		return u.whileDeploying(ctx)

@@ -20,10 +20,13 @@ import (
 	"skep/store/revision"
 )
 
-// This file finds the obstacles to a return of the data that are known before an unattended update begins.
+// This file predicts, before an unattended update begins, why the update could not restore its data after a failure.
 
-// LastingObstacle says which property of a stack would keep an update of the named services from returning its data, or
-// returns "". An update measures the open ports. This has only those that the last deploy has found, and else assumes the best.
+// LastingObstacle says which property of a stack would keep a failed update of the named services from restoring the data,
+// or returns "". For example, a service of another stack writes to the same volume, and a restore would lose those writes.
+//
+// The role of a service depends on its open ports. A real update measures the ports. This prediction uses the ports that the
+// last deploy has recorded, and makes the favourable assumption about the other services.
 func LastingObstacle(s *store.Snapshot, stack string, updated []string) string {
 	before, err := deployedStack(s, stack, revision.Newest(revision.List(s, stack)).GetNumber())
 	if err != nil || !coverage.HasData(s, stack) { // without a revision, no update starts

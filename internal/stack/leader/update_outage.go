@@ -56,7 +56,7 @@ func neededForVerdict(s *store.Snapshot, d *skep.StackDeploy) []string {
 	return withCalled(s, d, depends.Of(s, d.Stack), names)
 }
 
-// resumeDuringOutage resumes the update of each service whose new task has missed its deadline for lack of a node.
+// resumeDuringOutage resumes the paused rolling update of each service that has a task waiting for a node that is down.
 func (r *run) resumeDuringOutage(ctx context.Context) error {
 	in := r.leader.planner.Store
 	s := in.Read()

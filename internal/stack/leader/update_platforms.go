@@ -13,8 +13,9 @@ import (
 	"skep/store"
 )
 
-// newPlatforms returns the platforms of an update's image, with which its plan refuses an image that cannot run. It returns
-// none if a machine emulates the image, because the scheduler would then no longer choose that machine.
+// newPlatforms returns the platforms of an update's new image, so that the plan can refuse an image that no node can run. It
+// returns none if a node may run the service under emulation, because the platforms would make the scheduler exclude that
+// node.
 func (l *Leader) newPlatforms(ctx context.Context, s *store.Snapshot, u *skep.UnattendedUpdate) (platforms []*api.Platform, err error) {
 	if l.cfg.PlatformsOf == nil {
 		return nil, nil
@@ -33,10 +34,11 @@ func (l *Leader) newPlatforms(ctx context.Context, s *store.Snapshot, u *skep.Un
 	return platforms, nil
 }
 
-// mayBeEmulated reports whether v has a node that has none of some platforms, and none of those of its present image either.
+// mayBeEmulated reports whether a node of v matches neither the given platforms of the new image nor the platforms of the
+// present image. Such a node can only be running the present image under emulation.
 func (l *Leader) mayBeEmulated(ctx context.Context, s *store.Snapshot, v *api.Service, platforms []*api.Platform) bool {
 	if len(v.Spec.Task.GetPlacement().GetPlatforms()) > 0 {
-		return false // the scheduler has chosen its nodes by those
+		return false // the scheduler has already chosen nodes that match the present platforms
 	}
 	nodes := object.NodesOf(s, v)
 	if len(nodes) == 0 {

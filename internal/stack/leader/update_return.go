@@ -27,13 +27,15 @@ import (
 	"skep/store/collection"
 )
 
-// This file returns the data of an unattended update whose undo has failed, if that sets no acknowledged write aside.
+// This file restores the data of an unattended update whose undo has failed. For example, the new version has migrated the
+// database, and the old version now crashes on it. The update then rolls back to the last pass of its backup, but only if no
+// write that a visitor or another service was told had succeeded can be lost. The code calls this restore the "return".
 
 const (
 	// readPatience limits the wait for the end of the backup's run, and each reading of the repository.
 	readPatience = 5 * time.Minute
-	// choicePatience is how long the update tries to plan the return, once every choiceInterval. The storage or a node may be back by then.
-	choicePatience, choiceInterval = 30 * time.Minute, 15 * time.Second
+	// planningPatience is how long the update tries to plan the return, once every planningInterval. The storage or a node may be back by then.
+	planningPatience, planningInterval = 30 * time.Minute, 15 * time.Second
 	// fetchPatience is how long the nodes may take to fetch the data.
 	fetchPatience = 2 * time.Hour
 )
@@ -85,8 +87,9 @@ func returnObstacle(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	return cmp.Or(otherSession(s, u), otherWriter(s, u, judged))
 }
 
-// otherSession describes a command or a forwarded connection that has been open in a task since the backup's last pass. A
-// manager records each one in the audit log as it begins, and again once the visitors are held.
+// otherSession describes an exec or port-forward session that has been open in a task since the backup's last pass, or
+// returns "". Such a session may have written data. A manager records a session in the audit log when it begins, and records
+// all open sessions again once the visitors are held.
 func otherSession(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	heldAt := sitehold.Current(s, u.Stack).GetBeganAt().AsTime()
 	d, isDeployed := collection.Deploys().Get(s, state.DeployID(u.Stack, u.Id))
@@ -194,7 +197,9 @@ func (u *update) whileReturning(ctx context.Context) error {
 	}
 }
 
-// leaveToOwner ends an update whose data stays as the new version has left it.
+// leaveToOwner ends an update that cannot restore its data, so that the user has to decide. Usually the data is as the new
+// version has left it. If the rollback with data has ended as INCOMPLETE, some data may already be restored, and the stack
+// stays stopped.
 func (u *update) leaveToOwner(ctx context.Context, reason string) error {
 	return u.finish(ctx, skep.UnattendedUpdate_NEEDS_OWNER, u.record.Cause+"; the data was not returned, because "+reason)
 }
@@ -214,8 +219,9 @@ func (u *update) guardReturn(ctx context.Context, b *skep.DataRollback) error {
 	return (&dataRollback{Leader: u.Leader, record: b}).giveUp(ctx, errors.New(reason))
 }
 
-// choice is an attempt to plan a return. It reads the repository, so it runs outside the turn.
-type choice struct {
+// returnPlanning is an attempt to plan the rollback with data. It reads the backup repository, so it runs in the background, without
+// deployLock.
+type returnPlanning struct {
 	updateID string
 	began    time.Time
 	// plan and err are set once done is closed.
@@ -224,7 +230,7 @@ type choice struct {
 	err  error
 }
 
-func (c *choice) hasEnded() bool {
+func (c *returnPlanning) hasEnded() bool {
 	select {
 	case <-c.done:
 		return true
@@ -241,12 +247,12 @@ func (u *update) startReturn(ctx context.Context) error {
 	if u.record.ReturnObstacle != "" {
 		return u.leaveToOwner(ctx, u.record.ReturnObstacle)
 	}
-	overdue := u.phaseAge() >= choicePatience
-	c := u.choices[u.record.Stack]
+	overdue := u.phaseAge() >= planningPatience
+	c := u.plannings[u.record.Stack]
 	if c == nil || c.updateID != u.record.Id {
 		backup, err := u.cfg.BackUp(ctx, u.lastPass())
 		if backup.Done || u.phaseAge() >= readPatience { // the snapshots may be usable even if the rest of the run has failed
-			u.beginChoice(ctx)
+			u.beginPlanning(ctx)
 		}
 		return err
 	}
@@ -260,15 +266,15 @@ func (u *update) startReturn(ctx context.Context) error {
 	if err != nil && overdue {
 		return u.leaveToOwner(ctx, err.Error())
 	}
-	if err != nil && u.planner.Now().Sub(c.began).Abs() >= choiceInterval {
-		u.beginChoice(ctx)
+	if err != nil && u.planner.Now().Sub(c.began).Abs() >= planningInterval {
+		u.beginPlanning(ctx)
 	}
 	return nil
 }
 
-func (u *update) beginChoice(ctx context.Context) {
-	c, record := &choice{updateID: u.record.Id, began: u.planner.Now(), done: make(chan struct{})}, proto.CloneOf(u.record)
-	u.choices[record.Stack] = c
+func (u *update) beginPlanning(ctx context.Context) {
+	c, record := &returnPlanning{updateID: u.record.Id, began: u.planner.Now(), done: make(chan struct{})}, proto.CloneOf(u.record)
+	u.plannings[record.Stack] = c
 	u.checks.Go(func() {
 		defer close(c.done)
 		ctx, cancel := context.WithTimeout(ctx, readPatience)

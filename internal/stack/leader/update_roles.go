@@ -24,9 +24,9 @@ type role int
 
 const (
 	untouched    role = iota // it is neither stopped nor held, and a return of the data leaves it alone
-	keepsRunning             // it runs during the backup, when nothing can reach it
+	keepsRunning             // it keeps running during the backup, as a database with a dump does
 	startsFirst              // it is stopped for the backup, and runs while the sites are judged
-	deferred                 // it is stopped until the sites have passed
+	deferred                 // it is stopped for the backup, and starts only after the sites have passed
 )
 
 // member is what decides the role of a service.
@@ -42,11 +42,13 @@ type member struct {
 	dumps          bool
 	// database is set if it listens on the port of one. savesOnExit is set if its files may lag behind until it stops.
 	database, savesOnExit bool
-	// needed is set if a site or a one-shot job depends on it or calls it, or it is one. Without a site, it is set for all.
+	// needed is set for a service with a site, a one-shot job, their dependencies, and the servers that a site calls. In a
+	// stack without a site, it is set for every service.
 	needed bool
 	// mayListen is set unless it is known to have no open port.
 	mayListen bool
-	// client is set if it has the image of a site or of one of its dependencies, or itself depends on one of those.
+	// client is set if the service shares its image with, or depends on, a site's service or a service that a site needs. A
+	// queue consumer that uses the site's database is an example.
 	client bool
 }
 
@@ -104,7 +106,8 @@ func assignRoles(u *skep.UnattendedUpdate, members []member) {
 	}
 }
 
-// membersOf returns the facts about the services of a stack. draft has those that were measured.
+// membersOf returns the facts about the services of a stack. The measured facts, such as sites and open ports, come from the
+// draft record of the update's deploy.
 func membersOf(s *store.Snapshot, draft *skep.StackDeploy, r *apply.Request) (members []member) {
 	order := depends.Of(s, draft.Stack)
 	var sites, oneShots []string

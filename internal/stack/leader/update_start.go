@@ -50,7 +50,7 @@ func (l *Leader) StartUpdate(ctx context.Context, stack, id string, images map[s
 	if err != nil {
 		return err
 	}
-	return l.turn.hold(ctx, func() error {
+	return l.deployLock.do(ctx, func() error {
 		s := l.planner.Store.Read()
 		if err := checkIdle(s, stack); err != nil {
 			return err
@@ -58,7 +58,7 @@ func (l *Leader) StartUpdate(ctx context.Context, stack, id string, images map[s
 		if revision.Newest(revision.List(s, stack)).GetNumber() != u.FormerRevision {
 			return model.Errorf(model.Conflict, "stack %.80q has just been deployed", stack)
 		}
-		files := filesOfUpdate(u)
+		files := updateFilesKey(u)
 		if err := writeFiles(ctx, l.planner.Store, files, before); err != nil {
 			return err
 		}
@@ -74,7 +74,8 @@ func checkIdle(s *store.Snapshot, stack string) error {
 	return nil
 }
 
-// planUpdate returns the record of an update, and the stack as it is. It asks the nodes, so it must not be called in the turn.
+// planUpdate returns the record of an update, and the stack as it is. It asks the nodes, so it must be called without
+// deployLock.
 func (l *Leader) planUpdate(ctx context.Context, stack, id string, images map[string]string) (*skep.UnattendedUpdate, *apply.Request, error) {
 	s := l.planner.Store.Read()
 	u := &skep.UnattendedUpdate{
@@ -127,8 +128,8 @@ func (l *Leader) planUpdate(ctx context.Context, stack, id string, images map[st
 	return u, before, nil
 }
 
-// checkSitesWork refuses an update that would not check a site which the last deploy has seen to work. After a reboot, that
-// site may still be starting, and health does not know yet.
+// checkSitesWork refuses an update if a site worked at the last deploy and does not work now, because the update would not
+// check that site. For example, the site is still starting after a reboot, and the health report does not show that yet.
 func checkSitesWork(s *store.Snapshot, draft *skep.StackDeploy) error {
 	deploys := object.FileDeploysOf(s, draft.Stack)
 	if len(deploys) == 0 {
@@ -152,7 +153,8 @@ func updateOptions() *skep.DeployOptions {
 	}
 }
 
-// continueOrigin gives d what the owner's last deploy has said about the files. The next one reads it from the latest record.
+// continueOrigin copies the facts about the user's Compose files and variables from the user's last deploy to d. The user's
+// next deploy reads these facts from the latest record, which will be d.
 func continueOrigin(s *store.Snapshot, d *skep.StackDeploy) {
 	origin := copies.Origin(object.FileDeploysOf(s, d.Stack))
 	d.Options.Files = origin.GetOptions().GetFiles()
@@ -219,7 +221,7 @@ func withImages(r *apply.Request, u *skep.UnattendedUpdate) (*apply.Request, err
 	return apply.RequestOf(r.Options, parts)
 }
 
-// setNewImage gives the spec of an updated service its new image, with the platforms of that.
+// setNewImage gives the spec of an updated service its new image and the image's platforms.
 func setNewImage(spec *api.ServiceSpec, u *skep.UnattendedUpdate) {
 	spec.Task.GetContainer().Image = u.Images[spec.Annotations.Name]
 	if len(u.Platforms) == 0 {

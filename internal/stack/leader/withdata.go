@@ -22,14 +22,14 @@ import (
 	"skep/store/collection"
 )
 
-// This file runs a rollback with data:
+// This file runs a rollback with data. Its phases are PREPARING, STOPPING, REVERTING, EXCHANGING and ENDED, after which an
+// ordinary rollback starts the stack.
 //
-//	PREPARING → STOPPING → REVERTING → EXCHANGING → ENDED, and an ordinary rollback starts the stack
-//
-// The order alone keeps each version from the data of the other. The data is replaced only after every task has stopped
-// and the services have lost the newer specs, so nothing can start the newer version on the restored data. The services
-// are stopped with their stack until all data is replaced, so the older version does not start on the replaced data.
-// Both facts are in the services themselves, and hold even if this record is lost or given up.
+// Neither version may run on the data of the other. For example, version 2 has migrated a database, and the user rolls back
+// to version 1 and its backup. Version 2 would migrate the restored database again, so the data is exchanged only after
+// every task has stopped and the services have lost the specs of version 2. Version 1 could damage the migrated database, so
+// the services keep the label of a stopped stack until all data is restored. Both protections are stored in the services,
+// and remain even if the rollback's record is lost or the rollback is given up.
 //
 // Each step reads the record from the store, and can be repeated.
 
@@ -41,8 +41,9 @@ type dataRollback struct {
 	request *apply.Request
 }
 
-// filesOf returns the owner of a rollback's stored files. The deploy with the ID of the rollback has its own.
-func filesOf(b *skep.DataRollback) *skep.StackDeploy {
+// rollbackFilesKey returns a placeholder record, which serves as the key under which the rollback stores its request. The ID has a
+// suffix, because the final deploy stores its own request under the rollback's ID.
+func rollbackFilesKey(b *skep.DataRollback) *skep.StackDeploy {
 	return &skep.StackDeploy{Stack: b.Stack, Id: b.Id + " with data", Pieces: b.Pieces}
 }
 
@@ -67,14 +68,14 @@ func (l *Leader) stepDataRollbacks(ctx context.Context) (busy bool, _ error) {
 // step does what the phase requires. An error that would recur gives the rollback up, and any other is retried.
 func (b *dataRollback) step(ctx context.Context) error {
 	err := b.advance(ctx)
-	if err == nil || mayPass(ctx, err) {
+	if err == nil || isTransient(ctx, err) {
 		return err
 	}
 	return b.giveUp(ctx, err)
 }
 
-// mayPass reports whether a step that has failed is worth repeating.
-func mayPass(ctx context.Context, err error) bool {
+// isTransient reports whether a step that has failed is worth repeating.
+func isTransient(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || slices.Contains([]model.Kind{model.Unavailable, model.Unknown, model.Conflict}, model.KindOf(err))
 }
 
@@ -83,7 +84,7 @@ func (b *dataRollback) advance(ctx context.Context) (err error) {
 	if _, deploying := s.Resources.Get(state.DeployID(b.record.Stack, b.record.Id)); deploying {
 		return b.end(ctx, skep.DataRollback_DEPLOYING, nil)
 	}
-	if b.request, err = readFiles(s, filesOf(b.record)); err != nil {
+	if b.request, err = readFiles(s, rollbackFilesKey(b.record)); err != nil {
 		return model.Errorf(model.Precondition, "%w", err)
 	}
 	if b.record.Phase == skep.DataRollback_EXCHANGING {
@@ -106,8 +107,8 @@ func (b *dataRollback) restores(s *store.Snapshot) restore.Group {
 	return restore.GroupOf(s, b.record.RestoreIds)
 }
 
-// obstacle returns why the data cannot be replaced any more, or nil. A node gets the time for a reboot as long as the
-// stack serves.
+// obstacle returns why the rollback cannot continue, or nil: a restore has failed, or a node has been down for too long.
+// During PREPARING the stack still serves, so a node gets enough time to reboot. Later phases wait less.
 func (b *dataRollback) obstacle(s *store.Snapshot) error {
 	patience := operation.StoppedPatience
 	if b.record.Phase == skep.DataRollback_PREPARING {
@@ -194,7 +195,8 @@ func (b *dataRollback) whileStopping(ctx context.Context) error {
 	return b.planner.Store.Update(ctx, func(tx *store.Tx) error { return enterPhase(tx, b.record, skep.DataRollback_REVERTING) })
 }
 
-// whileReverting gives the stopped services the specs of the revision, and then releases the restores.
+// whileReverting gives the stopped services the specs of the revision. It then allows the restores, which have fetched their
+// data and are waiting, to exchange the data.
 func (b *dataRollback) whileReverting(ctx context.Context) error {
 	if err := b.stopStack(ctx); err != nil {
 		return err
@@ -225,7 +227,8 @@ func (b *dataRollback) whileExchanging(ctx context.Context) error {
 	if err := restores.Failure(); err != nil {
 		return model.Errorf(model.Precondition, "%v", err)
 	}
-	// Another client may have written a service meanwhile, whose spec would become the target of its own rollback.
+	// Revert again. If another client has written a service meanwhile, a rollback of that service could go back to a newer
+	// spec.
 	if err := b.revert(b.cfg.Audit(ctx), b.record, b.request, b.planner.Store); err != nil {
 		return err
 	}
@@ -235,8 +238,8 @@ func (b *dataRollback) whileExchanging(ctx context.Context) error {
 	return b.end(ctx, skep.DataRollback_DEPLOYING, nil)
 }
 
-// deploy stores the rollback that starts the services in their order, checks the sites and gets the new revision. It is
-// not atomic, because the state before it is only a stopped stack.
+// deploy stores the ordinary rollback that starts the services in their order, checks the sites and gets the new revision. A
+// failure of this deploy is not undone automatically, because the state before it is only a stopped stack.
 func (b *dataRollback) deploy(ctx context.Context) error {
 	r := wholeStack(b.request)
 	unscreened := *b.planner
@@ -255,10 +258,18 @@ func (b *dataRollback) deploy(ctx context.Context) error {
 	d := deploy.NewRecord(b.record.Id, files, options, p.Plan, b.planner.Now())
 	d.Caller = b.record.Caller
 	b.baselineOf(ctx, r).addTo(d, b.planner.Store.Read(), files)
-	return b.storing.hold(ctx, func() error { return b.start(ctx, d, r, b.request.Options.Record, p, nil) })
+	return b.commitLock.do(ctx, func() error { return b.start(ctx, d, r, b.request.Options.Record, p, nil) })
 }
 
-// giveUp ends the rollback. A stack that has only been stopped starts again, if it is certain to be the newer version.
+// giveUp ends the rollback early. What becomes of the stack depends on the phase.
+//
+// In PREPARING, nothing has changed.
+//
+// In STOPPING, the services start again, unless StaysStopped is set because the specs may not match the data. That is so if
+// the rollback repeats an earlier attempt, has interrupted a deploy, or found the stack not running a later version than its
+// target. For example, a failed undo has left version 1 on a database that version 2 has migrated.
+//
+// In a later phase, the stack stays stopped, and the outcome is INCOMPLETE.
 func (b *dataRollback) giveUp(ctx context.Context, cause error) error {
 	switch b.record.Phase {
 	case skep.DataRollback_PREPARING:
@@ -288,7 +299,8 @@ func (b *dataRollback) end(ctx context.Context, outcome skep.DataRollback_Outcom
 	return b.planner.Store.Update(ctx, func(tx *store.Tx) error { return endDataRollback(tx, b.record, outcome, cause) })
 }
 
-// endDataRollback stores the outcome of a rollback, and ends the restores that it has not released. cause may be nil.
+// endDataRollback stores the outcome of a rollback, and ends the restores that were not yet allowed to exchange their data.
+// cause may be nil.
 func endDataRollback(tx *store.Tx, b *skep.DataRollback, outcome skep.DataRollback_Outcome, cause error) error {
 	if err := restore.GroupOf(tx.Snapshot, b.RestoreIds).GiveUp(tx); err != nil {
 		return err

@@ -16,8 +16,9 @@ import (
 	"skep/store"
 )
 
-// This file returns the one-shot services of an unattended update with the data. A rollback does not write them, because
-// that would run them. They cannot be removed either, because the next update has no files from which to create them.
+// This file gives one-shot services, such as migrations, their earlier images when an unattended update restores its data.
+// An ordinary rollback does not write these services, because a write would run them again. They cannot be removed either,
+// because the next update has no Compose files from which to create them.
 
 // revertOneShots gives the one-shot services the images that they have in r, and starts no task. It can be repeated.
 func revertOneShots(ctx context.Context, b *skep.DataRollback, r *apply.Request, in *store.Store) error {
@@ -41,8 +42,9 @@ func revertOneShots(ctx context.Context, b *skep.DataRollback, r *apply.Request,
 	return nil
 }
 
-// revertOneShot records v as completed with an image, whose work the restored data has. If a replica has no completed
-// task left, v is stopped instead, until a deploy runs it.
+// revertOneShot records v as completed with the given earlier image, without running it. For example, the restored database
+// already has the schema that the earlier migration created. If a replica has no completed task left, v is stopped instead,
+// until a deploy runs it.
 func revertOneShot(tx *store.Tx, v *api.Service, image string) error {
 	if imageOf(v.Spec.Task) == image && object.HasCompleted(tx.Snapshot, v) {
 		return nil

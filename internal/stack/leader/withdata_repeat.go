@@ -15,15 +15,16 @@ import (
 
 // This file has what follows from a rollback with data that has not ended in a working stack.
 
-// aftermath is what the previous rollback with data has left of a stack.
+// aftermath is the state in which the previous rollback with data has left a stack.
 type aftermath int
 
 const (
-	// settled means that it has changed nothing, or that the stack has worked or was deployed since.
+	// settled means that the rollback has changed nothing, or that the stack has worked or was deployed since.
 	settled aftermath = iota
-	// halfExchanged means that it was given up between the specs and the data.
+	// halfExchanged means that the rollback has ended as INCOMPLETE: the services may have the earlier specs while some or
+	// all of the data is still the newer data.
 	halfExchanged
-	// notRecovered means that it, or an attempt before it, has replaced data, and the stack has not worked since.
+	// notRecovered means that the rollback, or an earlier attempt, has replaced data, and the stack has not worked since.
 	notRecovered
 )
 
@@ -42,8 +43,10 @@ func aftermathOf(s *store.Snapshot, earlier *skep.DataRollback) aftermath {
 	return settled // a first attempt, which was given up before it changed anything
 }
 
-// continueAttempt gives the new rollback b what the record that it replaces knows of the stack's data. That attempt may
-// have replaced some of it, and the way back then leads through the copies of both.
+// continueAttempt copies to the new rollback b what the previous rollback's record knows about the data, unless the stack
+// has recovered since. For example, the first attempt restored the database and failed, and the second restores the uploads.
+// Each attempt keeps a copy of the data that it replaced, so the user needs the restore IDs of both attempts to get the
+// newer data back.
 func continueAttempt(s *store.Snapshot, b *skep.DataRollback) {
 	earlier, exists := collection.DataRollbacks().Get(s, state.DataRollbackID(b.Stack))
 	if !exists {
@@ -95,8 +98,10 @@ func wasDeployedAfter(s *store.Snapshot, b *skep.DataRollback) bool {
 	return revision.Newest(revision.List(s, b.Stack)).GetTime().AsTime().After(b.PhaseSince.AsTime())
 }
 
-// checkSpecsMatchData refuses to start some services of a stack whose rollback was given up between its specs and its
-// data. Only a deploy or a rollback of a service says which version of it is to run.
+// checkSpecsMatchData refuses a start or restart after a rollback with data has ended as INCOMPLETE. For example, the
+// services have the specs of version 1, but the database is still that of version 2. Only a deploy or a rollback says which
+// version is to run. Until the next one, every start is refused. After it, a start is refused if one of the given services
+// is still stopped and has not been written since.
 func checkSpecsMatchData(s *store.Snapshot, stack string, specs []*api.ServiceSpec) error {
 	b, _ := collection.DataRollbacks().Get(s, state.DataRollbackID(stack))
 	if b.GetOutcome() != skep.DataRollback_INCOMPLETE {

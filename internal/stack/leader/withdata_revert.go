@@ -44,12 +44,12 @@ func (l *Leader) revert(ctx context.Context, b *skep.DataRollback, r *apply.Requ
 		return err
 	}
 	d := l.planner.NewDeployment(stopped, to)
-	d.Screen = nil // the stack was screened when the rollback began, and the gate may refuse it while a manager is down
+	d.Screen = nil // skip the feature gate: the stack has passed it, and it may refuse while a manager is down
 	if _, err := d.Apply(ctx); err != nil {
 		return err
 	}
 	for _, v := range object.ServicesOf(to.Read(), b.Stack) {
-		if err := forgetPast(ctx, to, v.Id); err != nil {
+		if err := dropOtherSpecs(ctx, to, v.Id); err != nil {
 			return object.ErrorOf(store.KindService, store.NameOf(v), err)
 		}
 	}
@@ -78,10 +78,14 @@ func stoppedStack(s *store.Snapshot, b *skep.DataRollback, r *apply.Request) (*a
 	return apply.RequestOf(options, parts)
 }
 
-// forgetPast removes from a stopped service every spec but its own. The orchestrator would return to the previous spec
-// after a failure, and give a slot the spec of its last task while an update is paused or has yet to reach it. It also
-// removes the crashes on the replaced data, which would count against the next start.
-func forgetPast(ctx context.Context, in *store.Store, serviceID string) error {
+// dropOtherSpecs removes everything from which the orchestrator could start a service with another spec than its present spec.
+//
+// Any service, stopped or running, loses its PreviousSpec, to which a failure would roll back, and its UpdateStatus.
+//
+// A stopped service that is no job also loses its tasks, with their logs, if any task has another spec or has ended by
+// itself. A slot gets the spec of its last task while a rolling update is paused or has yet to reach the slot, and crashes
+// on the newer data would count against the next start.
+func dropOtherSpecs(ctx context.Context, in *store.Store, serviceID string) error {
 	err := in.Update(ctx, func(tx *store.Tx) error {
 		v, exists := tx.Services.Get(serviceID)
 		if !exists || v.PreviousSpec == nil && v.UpdateStatus == nil {
@@ -120,8 +124,9 @@ func forgetPast(ctx context.Context, in *store.Store, serviceID string) error {
 	return nil
 }
 
-// slotKeepers returns the ID of the newest of some tasks in each slot, if the numbers of those slots have a gap. The
-// orchestrator would otherwise fill the gap, and a replica would not return to its own data.
+// slotKeepers returns the ID of the newest task in each slot, if the slot numbers have a gap, and otherwise nil. For
+// example, the replicas have slots 1 and 3. Without their tasks, the orchestrator would start slots 1 and 2, and the second
+// replica would not get the data of slot 3.
 func slotKeepers(tasks []*api.Task) map[uint64]string {
 	newest := map[uint64]string{}
 	var highest uint64
@@ -166,7 +171,7 @@ func (l *Leader) RevertedService(ctx context.Context, stack, name string) (*api.
 	if b == nil {
 		return nil, model.Errorf(model.Precondition, "the rollback of stack %.80q has ended", stack)
 	}
-	r, err := readFiles(s, filesOf(b))
+	r, err := readFiles(s, rollbackFilesKey(b))
 	if err != nil {
 		return nil, err
 	}
@@ -193,8 +198,9 @@ func (l *Leader) RevertedService(ctx context.Context, stack, name string) (*api.
 	return v, nil
 }
 
-// hasNoMoreRights reports whether the author of the present spec of a service could have deployed an earlier one. That
-// holds if it needs no grant, or differs only in what an update of a database changes.
+// hasNoMoreRights reports whether the author of the present spec of a service could have deployed the earlier spec. That is
+// true if any deploy user of the stack could deploy the earlier spec, or if the two task specs differ only in the image, the
+// environment and the targets of the mounts, which a database's update may change.
 func (l *Leader) hasNoMoreRights(ctx context.Context, s *store.Snapshot, earlier, present *api.ServiceSpec) bool {
 	stack := earlier.Annotations.Labels[model.StackLabel]
 	anyDeployer := &access.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{stack}}}

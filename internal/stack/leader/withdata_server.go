@@ -33,14 +33,15 @@ type Backups struct {
 	NewID func() string
 }
 
-// ChooseBackup returns what a rollback with data would restore. It reads the repository, so it must not be called in
-// the leader's turn.
+// ChooseBackup returns what a rollback with data would restore. It reads the backup repository, so it must be called without
+// deployLock.
 func (l *Leader) ChooseBackup(ctx context.Context, r *skep.PlanDataRollbackRequest) (*skep.DataRollbackPlan, error) {
 	plan, _, err := l.chooseBackup(ctx, r)
 	return plan, err
 }
 
-// chooseBackup also returns the state with the current reports, for which it has chosen.
+// chooseBackup is ChooseBackup, and also returns the snapshot on which the choice is based. That snapshot includes the
+// nodes' current reports of their volumes.
 func (l *Leader) chooseBackup(ctx context.Context, r *skep.PlanDataRollbackRequest) (*skep.DataRollbackPlan, *store.Snapshot, error) {
 	s := l.planner.Store.Read()
 	if coverage.Plan(s) == nil {
@@ -132,7 +133,7 @@ func (l *Leader) StartDataRollback(ctx context.Context, r *apply.Request, confir
 	if _, err := l.revertOnFork(ctx, b, r); err != nil { // this must not fail only after the stack has stopped
 		return nil, err
 	}
-	return b, l.turn.hold(ctx, func() error {
+	return b, l.deployLock.do(ctx, func() error {
 		if err := CheckNoDataRollback(l.planner.Store.Read(), stack); err != nil {
 			return err
 		}
@@ -161,7 +162,7 @@ func (l *Leader) storeDataRollback(ctx context.Context, b *skep.DataRollback, r 
 		planned.Id = l.cfg.Backups.NewID()
 		b.RestoreIds = append(b.RestoreIds, planned.Id)
 	}
-	files := filesOf(b)
+	files := rollbackFilesKey(b)
 	if err := writeFiles(ctx, l.planner.Store, files, r); err != nil {
 		return err
 	}
@@ -194,7 +195,7 @@ func shownDataRollback(ctx context.Context, s *store.Snapshot, stack string) *sk
 	return b
 }
 
-// cancelDataRollback gives up a rollback that has yet to stop its stack.
+// cancelDataRollback gives up a rollback during PREPARING or STOPPING. It refuses once the stack has stopped completely.
 func (l *Leader) cancelDataRollback(ctx context.Context, record *skep.DataRollback, user string) error {
 	if caller := access.From(ctx); caller.Restricted() {
 		return caller.Admit(access.Admins, "cancelling a rollback with data")
@@ -204,7 +205,7 @@ func (l *Leader) cancelDataRollback(ctx context.Context, record *skep.DataRollba
 			record.Stack, escape.Argument(record.Stack))
 	}
 	b := &dataRollback{Leader: l, record: record}
-	b.request, _ = readFiles(l.planner.Store.Read(), filesOf(record)) // without it, the pull jobs expire
+	b.request, _ = readFiles(l.planner.Store.Read(), rollbackFilesKey(record)) // without it, the pull jobs expire
 	return b.giveUp(ctx, errors.New(user+" has cancelled it"))
 }
 

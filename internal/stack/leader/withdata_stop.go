@@ -89,7 +89,8 @@ func (b *dataRollback) stopStack(ctx context.Context) error {
 	return b.stopInOrder(ctx, stack, activeServices(s, stack), unstoppedTasks(s, stack))
 }
 
-// stopInOrder stops those of some services for which no dependent is active, or has one of some unstopped tasks.
+// stopInOrder stops each service in active whose dependents have all stopped. A dependent has not stopped if it is in active
+// itself, or has one of the given tasks. Callers repeat the call until every service has stopped.
 func (l *Leader) stopInOrder(ctx context.Context, stack string, active []*api.Service, tasks []*api.Task) error {
 	if len(active) == 0 {
 		return nil

@@ -19,9 +19,11 @@ import (
 	"skep/store/swarmds"
 )
 
-// This file finds out whether a new image has written to its data, just before an undo would replace it.
+// This file finds out whether a new image has written to its data, just before an undo would restore the older image. For
+// example, a new third-party database has converted a volume that has no backup, and the older image could not read the
+// volume any more. Only the services that package deploy lists as UnsavedWriters are examined.
 
-// writesBudget limits the search for one write of an undo, which holds the leader's turn.
+// writesBudget limits how long one call of unsavedWriters waits for the nodes. The caller has locked deployLock meanwhile.
 const writesBudget = 10 * time.Second
 
 // HasWritten reports whether the data of a task may have changed since it started. previous is the last task of its slot
@@ -50,7 +52,8 @@ func AskForWrites(ask swarmds.Ask) HasWritten {
 	}
 }
 
-// deployAge returns the age of the revision that followed the last working one of a task's stack, or nil if it is unknown.
+// deployAge returns the time since the first revision after the stack's last successful revision, or nil if it is unknown.
+// The new image cannot have written before that revision was deployed.
 func deployAge(s *store.Snapshot, t *api.Task, now time.Time) *durationpb.Duration {
 	var next *skep.StackRevision
 	for _, r := range slices.Backward(revision.List(s, t.GetServiceAnnotations().GetLabels()[model.StackLabel])) {
@@ -67,7 +70,8 @@ func deployAge(s *store.Snapshot, t *api.Task, now time.Time) *durationpb.Durati
 	return nil
 }
 
-// unsavedWriters returns those of the UnsavedWriters of the selected services that have written.
+// unsavedWriters returns the services whose new image may have written to data without a backup. The candidates are the
+// UnsavedWriters that the undo's record lists for each selected service.
 func (r *run) unsavedWriters(ctx context.Context, selected []string) (writers []string) {
 	ctx, cancel := context.WithTimeout(ctx, writesBudget)
 	defer cancel()

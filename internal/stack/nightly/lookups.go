@@ -22,7 +22,8 @@ const (
 	neverOfAge      = "the tag gets a new image before the last one is min_age old: lower min_age, or choose a tag that changes less often"
 )
 
-// dailyLookups returns the tags that have had a night, or got another image, since their last lookup.
+// dailyLookups returns the tags that need a lookup: tags that never had one, and tags whose daily time has passed or whose
+// deployed image has changed since the last lookup.
 func (r *Runner) dailyLookups(s *store.Snapshot) (due []*tag) {
 	for _, record := range collection.AutoUpdates().All(s) {
 		if isUpdating(s, record.Stack) {
@@ -34,7 +35,7 @@ func (r *Runner) dailyLookups(s *store.Snapshot) (due []*tag) {
 				continue
 			}
 			hasChanged := f.Deployed != t.deployed() && object.BusyWith(s, record.Stack) == ""
-			if f.LookedUpAt == nil || hasChanged || hasCome(t.nights, f.LookedUpAt.AsTime(), r.Now()) {
+			if f.LookedUpAt == nil || hasChanged || hasCome(t.daily, f.LookedUpAt.AsTime(), r.Now()) {
 				due = append(due, t)
 			}
 		}
@@ -49,7 +50,7 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 	}
 	var services []*api.Service
 	for _, t := range tags {
-		if followsTag(t.lead) {
+		if followsTag(t.primary) {
 			services = append(services, t.services...)
 		}
 	}
@@ -61,7 +62,7 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 		return err
 	}
 	for _, t := range tags {
-		err := r.edit(ctx, claims.StackOf(t.lead), func(s *store.Snapshot, record *skep.AutoUpdates) {
+		err := r.edit(ctx, claims.StackOf(t.primary), func(s *store.Snapshot, record *skep.AutoUpdates) {
 			f, result := entryOf(record, t.name), t.resultIn(results)
 			if f == nil {
 				return
@@ -86,14 +87,15 @@ func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 	return nil
 }
 
-// resultIn returns the result of a service that lacks the tag's image, or else that of the lead. results is by service.
+// resultIn returns the lookup result of the first outdated service of the tag, or else the result of the primary service.
+// The map is keyed by service name.
 func (t *tag) resultIn(results map[string]*outdated.Result) *outdated.Result {
 	for _, svc := range t.services {
 		if result := results[store.NameOf(svc)]; result != nil && result.NewDigest != "" {
 			return result
 		}
 	}
-	return results[store.NameOf(t.lead)]
+	return results[store.NameOf(t.primary)]
 }
 
 // lookupError says why a result, which may be nil, does not tell whether the tag has a new image.
@@ -128,7 +130,9 @@ func noteDigest(s *store.Snapshot, f *skep.FollowedTag, digest string, now time.
 	f.NewDigest = digest
 }
 
-// firstSeen returns since when any stack knows a digest. A lookup is some seconds late, and those must not cost a night.
+// firstSeen returns the earliest time at which any stack saw a digest. The present time is rounded down to the minute,
+// because a lookup runs some seconds after its scheduled time. Otherwise an image with a min_age of one day would be seconds
+// too young on the next night.
 func firstSeen(s *store.Snapshot, digest string, now time.Time) time.Time {
 	first := now.Truncate(time.Minute)
 	for _, record := range collection.AutoUpdates().All(s) {
@@ -141,7 +145,8 @@ func firstSeen(s *store.Snapshot, digest string, now time.Time) time.Time {
 	return first
 }
 
-// noteNewerTags announces the newer tags that no message has named. A failed lookup makes it forget none.
+// noteNewerTags announces the newer tags if one of them has not been announced yet. After a failed lookup it keeps the
+// stored list, so that no tag is announced twice.
 func (r *Runner) noteNewerTags(record *skep.AutoUpdates, f *skep.FollowedTag, result *outdated.Result) {
 	if result.Error != "" {
 		return

@@ -19,7 +19,7 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 	if u == nil || u.Id == record.SettledId {
 		return
 	}
-	if isTakenOver := u.Outcome == skep.UnattendedUpdate_SUPERSEDED && u.Command != ""; isTakenOver && object.BusyWith(s, u.Stack) != "" {
+	if wasInterrupted := u.Outcome == skep.UnattendedUpdate_SUPERSEDED && u.Command != ""; wasInterrupted && object.BusyWith(s, u.Stack) != "" {
 		return // the other command has yet to show whether the stack works
 	}
 	record.SettledId, record.Rejected = u.Id, autoupdate.Rejected(s, record.Stack)
@@ -32,7 +32,7 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 			noteSkip(f, "the update "+outcomeText(s, u), u.StartedAt.AsTime())
 		}
 	}
-	record.AwaitsOwner = u.Outcome == skep.UnattendedUpdate_NEEDS_OWNER || failsAfterTakeover(s, u)
+	record.AwaitsOwner = u.Outcome == skep.UnattendedUpdate_NEEDS_OWNER || failsAfterInterruption(s, u)
 	switch {
 	case f != nil && hasFailed(u) && !hasTouchedStack(u):
 		r.announceOnce(record, f, outcomeMessage(s, u))
@@ -41,9 +41,10 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 	}
 }
 
-// failsAfterTakeover reports whether another command has ended an update, and the former images fail on the data that the new
-// ones have had.
-func failsAfterTakeover(s *store.Snapshot, u *skep.UnattendedUpdate) bool {
+// failsAfterInterruption reports whether another command has interrupted an update, a service has its former image again, and
+// the last deploy or start has failed. For example, the new image migrated the database, the user rolled back without the
+// data, and the former image now crashes.
+func failsAfterInterruption(s *store.Snapshot, u *skep.UnattendedUpdate) bool {
 	if u.Outcome != skep.UnattendedUpdate_SUPERSEDED || u.Command == "" {
 		return false
 	}
@@ -59,7 +60,7 @@ func failsAfterTakeover(s *store.Snapshot, u *skep.UnattendedUpdate) bool {
 	return false
 }
 
-// dueEntryOf returns the tag that the images of an update have, or nil if its turn is over.
+// dueEntryOf returns the record's entry for the tag of the given images, or nil if that tag is not due.
 func dueEntryOf(record *skep.AutoUpdates, images map[string]string) *skep.FollowedTag {
 	for _, image := range images {
 		if f := entryOf(record, tagOf(image)); f.GetDueAt() != nil {

@@ -136,7 +136,8 @@ func (r *Runner) refresh(ctx context.Context, stack string) error {
 		if record.AwaitsOwner && (isRemoved || wasRepaired(s, stack)) {
 			record.AwaitsOwner = false
 		}
-		// Revisions and deploys are dropped sooner than a tag moves on.
+		// Store the rejected images now. The revisions and deploys that show a rejection may be pruned while the tag still
+		// names the rejected image.
 		if newest := revision.Newest(revision.List(s, stack)).GetNumber(); newest != record.Revision {
 			record.Rejected, record.Revision = autoupdate.Rejected(s, stack), newest
 		}

@@ -68,28 +68,28 @@ func forecast(s *store.Snapshot, t *tag, record *skep.AutoUpdates, now time.Time
 	}
 	f := entryOf(record, t.name)
 	if f.GetLookedUpAt() == nil || f.Deployed != t.deployed() {
-		return "at " + t.format(t.times.Next(now)) + ", if it has a new image"
+		return "at " + t.format(t.scheduled.Next(now)) + ", if it has a new image"
 	}
-	next := turn{tag: t, snapshot: s, record: record, stored: f, now: now, due: f.DueAt.AsTime(), at: now}
+	next := turn{tag: t, snapshot: s, record: record, stored: f, now: now, due: f.DueAt.AsTime(), decidedAt: now}
 	if f.DueAt == nil {
 		next.due = t.turns(f).Next(now)
-		next.at = next.due
+		next.decidedAt = next.due
 	}
 	decision, reason := next.decide()
-	if decision == rest && next.noBackup() != "" { // the owner can fix that before there is an image
+	if decision == nothingToDeploy && next.noBackup() != "" { // the owner can fix that before there is an image
 		decision, reason = skip, next.noBackup()
 	}
 	switch decision {
 	case skip, retry:
-		return fmt.Sprintf("would be skipped at %s, because %s", t.format(next.at), reason)
+		return fmt.Sprintf("would be skipped at %s, because %s", t.format(next.decidedAt), reason)
 	case wait:
-		return fmt.Sprintf("at %s; %s", t.format(t.nights.Next(next.ofAgeAt().Add(-time.Second))), reason)
+		return fmt.Sprintf("at %s; %s", t.format(t.daily.Next(next.ofAgeAt().Add(-time.Second))), reason)
 	case update:
-		text := fmt.Sprintf("at %s, to the image %s", t.format(next.at), describe.ShortDigest(f.NewDigest))
+		text := fmt.Sprintf("at %s, to the image %s", t.format(next.decidedAt), describe.ShortDigest(f.NewDigest))
 		if f.SkipReason != "" {
 			text += "; last time, " + f.SkipReason
 		}
 		return text
 	}
-	return fmt.Sprintf("at %s, if it has a new image; %s", t.format(next.at), reason)
+	return fmt.Sprintf("at %s, if it has a new image; %s", t.format(next.decidedAt), reason)
 }

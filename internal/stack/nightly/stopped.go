@@ -15,8 +15,8 @@ import (
 	"skep/store"
 )
 
-// This file has the rows of the table about services that the owner has stopped. An update leaves such a service stopped.
-// If that has the tag, it gets the new image too, so that it never starts an older version than the others.
+// This file has the rows of the table about services that the user has stopped. An update leaves such a service stopped. If
+// the service uses the updated tag, it gets the new image too, so that it never starts an older version than the others.
 
 func isStopped(svc *api.Service) bool {
 	return state.StackStopped(svc.GetSpec()) && !status.ScaledToZero(svc.GetSpec())
@@ -24,7 +24,7 @@ func isStopped(svc *api.Service) bool {
 
 func isStoppedText(svc *api.Service) string { return "service " + store.NameOf(svc) + " is stopped" }
 
-// nothingRunsImage holds back an image that no running service would try out.
+// nothingRunsImage blocks an update whose image no running service would test.
 func (t turn) nothingRunsImage() string {
 	order := depends.Of(t.snapshot, t.record.Stack)
 	keepsRunning := func(svc *api.Service) bool {
@@ -39,7 +39,8 @@ func (t turn) nothingRunsImage() string {
 	return isStoppedText(t.services[i])
 }
 
-// stoppedWriter holds back an image that would first run on some data at a later start, without a backup or an undo.
+// stoppedWriter blocks an update of a stopped service that has data. For example, a stopped database would first run the new
+// image at a later start, and could convert its volume without a backup or an undo.
 func (t turn) stoppedWriter() string {
 	for _, svc := range t.services {
 		if isStopped(svc) && claims.WritesLastingData(svc, claims.FirstTask(svc)) {
@@ -49,8 +50,8 @@ func (t turn) stoppedWriter() string {
 	return ""
 }
 
-// stoppedDependency holds back an update that would start a service without one that it needs. In a stack with data, an
-// update also restarts the sites that keep their images.
+// stoppedDependency blocks an update that would start a service whose dependency is stopped. In a stack with data, an update
+// also restarts the sites that keep their images.
 func (t turn) stoppedDependency() string {
 	order, restartsSites := depends.Of(t.snapshot, t.record.Stack), coverage.HasData(t.snapshot, t.record.Stack)
 	for _, svc := range object.ServicesOf(t.snapshot, t.record.Stack) {

@@ -35,13 +35,13 @@ const maxLateness = 3 * time.Hour
 type action int
 
 const (
-	// rest means that there is nothing to deploy.
-	rest action = iota
-	// skip leaves the update to the next scheduled time. Two weeks of that are a warning.
+	// nothingToDeploy means that there is nothing to deploy.
+	nothingToDeploy action = iota
+	// skip postpones the update to the tag's next scheduled time. Two weeks of skipped updates cause a warning.
 	skip
-	// retry is skip, but only until the next night.
+	// retry postpones the update like skip, but tries again the next night, even on a weekly schedule.
 	retry
-	// wait makes every night a turn.
+	// wait checks again every night until the image is old enough. It does not count as a skipped update.
 	wait
 	update
 )
@@ -52,8 +52,8 @@ type turn struct {
 	snapshot *store.Snapshot
 	record   *skep.AutoUpdates
 	stored   *skep.FollowedTag
-	// due is the scheduled time, and at that of the decision. They are later than now in a forecast.
-	now, due, at time.Time
+	// The scheduled time is due, and the time of the decision is decidedAt. In a forecast, both may be later than now.
+	now, due, decidedAt time.Time
 }
 
 // row is one rule. It matches if it returns a reason.
@@ -66,8 +66,8 @@ type row struct {
 func table() []row {
 	return []row{
 		{turn.lookupFailed, retry},
-		{turn.upToDate, rest},
-		{turn.rejected, rest},
+		{turn.upToDate, nothingToDeploy},
+		{turn.rejected, nothingToDeploy},
 
 		{turn.swarmRestored, skip},
 		{turn.awaitsOwner, skip},
@@ -82,7 +82,7 @@ func table() []row {
 
 		{turn.tooYoung, wait},
 
-		{turn.nightEnded, skip},
+		{turn.otherUpdateFailed, skip},
 		{turn.tooLate, skip},
 	}
 }
@@ -113,14 +113,15 @@ func (t turn) rejected() string {
 	return fmt.Sprintf("its image %s %s, and is not tried again", describe.ShortDigest(r.Digest), describe.Rejection(r))
 }
 
-// unpinned holds back a tag whose undo would pull the new image again.
+// unpinned blocks an update of a service that is deployed without a digest, because an undo would pull the new image again.
 func (t turn) unpinned() string {
 	const reason = "its image is deployed without a digest, so no rollback could return to it: "
 	bare := slices.DeleteFunc(slices.Clone(t.services), func(svc *api.Service) bool { return strings.Contains(imageOf(svc), "@") })
 	if len(bare) == 0 {
 		return ""
 	}
-	// A job cannot be recreated, and must not get the new image without the other services.
+	// Jobs get other advice: --force-recreate cannot pin a job, and a job must not get the new image without the tag's other
+	// services.
 	if slices.ContainsFunc(bare, func(svc *api.Service) bool { return model.Job(svc.GetSpec()) }) {
 		return reason + "to deploy and pin the new one, run 'swarmctl up --pull always --no-deps " + t.keysOf(t.services) + "'"
 	}
@@ -136,8 +137,9 @@ func (t turn) keysOf(services []*api.Service) string {
 	return strings.Join(keys, " ")
 }
 
-// lacksJob holds back a new version that would start without its migration. After a later deploy, the files are known to
-// have the job only if a service still awaits it.
+// lacksJob blocks an update after a rollback has removed a job, because the new version would start without its migration.
+// If the user has deployed since the rollback, the job may have left the Compose files, so it counts only while a service
+// still awaits it.
 func (t turn) lacksJob() string {
 	endsWithRollback := revision.Newest(revision.List(t.snapshot, t.record.Stack)).GetRollback()
 	order := depends.Of(t.snapshot, t.record.Stack)
@@ -149,7 +151,8 @@ func (t turn) lacksJob() string {
 	return ""
 }
 
-// swarmRestored also holds a stack without data back, because the original swarm may still be running it.
+// swarmRestored blocks all updates in a drill or a restored swarm. That includes stacks without data, because the original
+// swarm may still be running them.
 func (t turn) swarmRestored() string {
 	switch {
 	case coverage.IsDrill(t.snapshot):
@@ -211,13 +214,15 @@ func (t turn) noBackup() string {
 func (t turn) ofAgeAt() time.Time { return t.stored.FirstSeenAt.AsTime().Add(t.minAge) }
 
 func (t turn) tooYoung() string {
-	if !t.at.Before(t.ofAgeAt()) {
+	if !t.decidedAt.Before(t.ofAgeAt()) {
 		return ""
 	}
 	return fmt.Sprintf("its image %s waits for min_age until %s", describe.ShortDigest(t.stored.NewDigest), t.format(t.ofAgeAt()))
 }
 
-func (t turn) nightEnded() string {
+// otherUpdateFailed blocks an update if the update of another tag has failed in the same night, after it stopped a service or began
+// its deploy.
+func (t turn) otherUpdateFailed() string {
 	for _, u := range collection.UnattendedUpdates().All(t.snapshot) {
 		isOfNight := t.due.Sub(u.PhaseSince.AsTime()) <= maxLateness
 		if isOfNight && !t.isIn(u) && hasFailed(u) && hasTouchedStack(u) {
@@ -228,7 +233,7 @@ func (t turn) nightEnded() string {
 }
 
 func (t turn) tooLate() string {
-	if t.at.Sub(t.due) <= maxLateness {
+	if t.decidedAt.Sub(t.due) <= maxLateness {
 		return ""
 	}
 	return "at its time, the swarm had no leader, or other updates took too long"

@@ -21,27 +21,28 @@ import (
 type tag struct {
 	// name is as in a FollowedTag.
 	name string
-	// lead is the first service that asks for updates. Its settings stand for all services.
-	lead *api.Service
+	// primary is the first service, by name, that asks for updates. Its settings apply to all services of the tag.
+	primary *api.Service
 	// services all have the image, and move together.
 	services []*api.Service
 
-	// schedule is as in a FollowedTag. nights has the times of day of times on every day.
-	schedule      string
-	zone          *time.Location
-	times, nights *cron.Schedule
-	minAge        time.Duration
+	// The schedule's text is stored as in a FollowedTag. Its parsed form is scheduled, and daily has the same times of day
+	// on every day of the week.
+	schedule         string
+	zone             *time.Location
+	scheduled, daily *cron.Schedule
+	minAge           time.Duration
 }
 
 // tagsOf returns the tags that a stack follows, sorted by name.
 func tagsOf(s *store.Snapshot, stack string) (tags []*tag) {
 	services := object.ServicesOf(s, stack)
 	slices.SortFunc(services, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
-	for _, lead := range services {
-		if !state.HasAutoUpdates(lead.GetSpec()) || slices.ContainsFunc(tags, func(t *tag) bool { return t.name == tagOf(imageOf(lead)) }) {
+	for _, primary := range services {
+		if !state.HasAutoUpdates(primary.GetSpec()) || slices.ContainsFunc(tags, func(t *tag) bool { return t.name == tagOf(imageOf(primary)) }) {
 			continue
 		}
-		t, err := newTag(s, lead)
+		t, err := newTag(s, primary)
 		if err != nil { // only a leader of 0.12.0 has stored such labels
 			continue
 		}
@@ -56,8 +57,8 @@ func tagsOf(s *store.Snapshot, stack string) (tags []*tag) {
 	return tags
 }
 
-func newTag(s *store.Snapshot, lead *api.Service) (*tag, error) {
-	policy := state.UpdatePolicyOf(lead.GetSpec().GetAnnotations().GetLabels())
+func newTag(s *store.Snapshot, primary *api.Service) (*tag, error) {
+	policy := state.UpdatePolicyOf(primary.GetSpec().GetAnnotations().GetLabels())
 	zone, err := cron.Zone(cmp.Or(policy.Timezone, coverage.Plan(s).GetSchedule().GetTimezone()))
 	if err != nil {
 		return nil, err
@@ -71,8 +72,8 @@ func newTag(s *store.Snapshot, lead *api.Service) (*tag, error) {
 		return nil, err
 	}
 	return &tag{
-		name: tagOf(imageOf(lead)), lead: lead, schedule: policy.Schedule + " " + zone.String(),
-		zone: zone, times: times, nights: times.Daily(), minAge: minAge,
+		name: tagOf(imageOf(primary)), primary: primary, schedule: policy.Schedule + " " + zone.String(),
+		zone: zone, scheduled: times, daily: times.Daily(), minAge: minAge,
 	}, nil
 }
 
@@ -80,7 +81,7 @@ func imageOf(svc *api.Service) string { return svc.GetSpec().GetTask().GetContai
 
 // deployed returns the different images that the services of a tag have.
 func (t *tag) deployed() string {
-	images := []string{imageOf(t.lead)}
+	images := []string{imageOf(t.primary)}
 	for _, svc := range t.services {
 		images = append(images, imageOf(svc))
 	}
@@ -128,9 +129,9 @@ func followsTag(svc *api.Service) bool {
 // turns returns the times at which the table decides on a tag.
 func (t *tag) turns(f *skep.FollowedTag) *cron.Schedule {
 	if f.EveryNight {
-		return t.nights
+		return t.daily
 	}
-	return t.times
+	return t.scheduled
 }
 
 // format returns a time as the clock of the tag's schedule shows it.

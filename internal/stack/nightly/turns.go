@@ -63,7 +63,7 @@ func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) erro
 			if f.GetDueAt() == nil || f.Deployed != t.deployed() { // a deploy has overtaken the lookup
 				continue
 			}
-			current := turn{tag: t, snapshot: s, record: record, stored: f, now: now, at: now, due: f.DueAt.AsTime()}
+			current := turn{tag: t, snapshot: s, record: record, stored: f, now: now, decidedAt: now, due: f.DueAt.AsTime()}
 			decision, reason := current.decide()
 			if isEarlyNight := f.EveryNight && current.tooYoung() != ""; isEarlyNight && decision == skip {
 				decision = wait // no update has been missed
