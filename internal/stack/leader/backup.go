@@ -19,7 +19,7 @@ import (
 	"skep/store"
 )
 
-// This file has the backup before an admin's deploy. backup_deployuser.go has the one before that of a deploy user.
+// This file makes the backup before an admin's deploy. For a deploy user's deploy, see backup_deployuser.go.
 
 // backupResult is what a new deploy records about its backup.
 type backupResult struct {
@@ -92,7 +92,7 @@ func errUnsaved(reason string, atRisk []string) error {
 		"To deploy without a backup, add --backup=false", reason, strings.Join(atRisk, " and "))
 }
 
-// recordBackup tells the new deploy d, and with it its undo, what has been saved.
+// recordBackup stores in the new deploy d which services have a backup. The undo of d needs to know.
 func recordBackup(d *skep.StackDeploy, backup backupResult) {
 	d.Saved, d.Unsaved = backup.Services, backup.unsaved
 	if backup.Omissions != "" {

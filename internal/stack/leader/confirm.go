@@ -37,7 +37,7 @@ func (r *run) confirmation(ctx context.Context, s *store.Snapshot, now time.Time
 	return deploy.Confirmation{Pending: true}
 }
 
-// tasksToConfirm returns the running containers that the run has started, on machines whose swarmd can be asked.
+// tasksToConfirm returns the running tasks that the deploy has started, on machines whose swarmd can be asked.
 func (r *run) tasksToConfirm(s *store.Snapshot) []*api.Task {
 	var tasks []*api.Task
 	for _, part := range r.record.Services {

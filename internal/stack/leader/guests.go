@@ -32,7 +32,7 @@ func otherGuests(s *store.Snapshot, stack string, selected []string) (guests []s
 	return guests
 }
 
-// noteWorkingGuests records the guests that have to work after d, and warns of those that it leaves down.
+// noteWorkingGuests records the guests that have to work after d, and adds a warning for each guest that d leaves down.
 func noteWorkingGuests(d *skep.StackDeploy, s *store.Snapshot, now time.Time) {
 	if d.Undoes != "" { // an undo has the guests of the deploy that it undoes
 		return

@@ -23,7 +23,8 @@ import (
 // addressBudget is how long the end of a deploy waits for the nodes to report addresses.
 const addressBudget = 2 * time.Second
 
-// adviseReload adds one line to a run that has ended, if it has changed such an address.
+// adviseReload adds the advice to reload proxies to an ended deploy, if the deploy has changed the address of such a
+// service.
 func (l *Leader) adviseReload(ctx context.Context, d *skep.StackDeploy) {
 	s := l.planner.Store.Read()
 	origin := d
@@ -46,8 +47,8 @@ func (l *Leader) adviseReload(ctx context.Context, d *skep.StackDeploy) {
 	}
 }
 
-// replacedWithoutVirtualIP returns those services that run a task which is newer than d. It leaves out the ones that
-// Traefik routes to, because that follows each task.
+// replacedWithoutVirtualIP returns the services without a virtual IP that run a task created since d began. It omits the
+// services that Traefik routes to, because Traefik follows each task.
 func replacedWithoutVirtualIP(s *store.Snapshot, d *skep.StackDeploy) (replaced []*api.Service) {
 	isNew := func(t *api.Task) bool { return !t.GetMeta().GetCreatedAt().AsTime().Before(d.StartedAt.AsTime()) }
 	for _, v := range object.ServicesOf(s, d.Stack) {
@@ -64,8 +65,8 @@ func replacedWithoutVirtualIP(s *store.Snapshot, d *skep.StackDeploy) (replaced 
 	return replaced
 }
 
-// reloadAdvice returns "" if no proxy can have lost one of the replaced services. addresses are their present ones on
-// local networks.
+// reloadAdvice returns the advice, or "" if no proxy can have a stale address of a replaced service. The map has the present
+// addresses of the services on local networks.
 func reloadAdvice(s *store.Snapshot, d *skep.StackDeploy, replaced []*api.Service, addresses map[string]string) string {
 	var names, newcomers []string
 	verb := "has changed"
@@ -98,8 +99,8 @@ func reloadAdvice(s *store.Snapshot, d *skep.StackDeploy, replaced []*api.Servic
 	return ""
 }
 
-// mayChangeLocalAddress reports whether the engine chooses the address of v on a local network. A service that is new
-// to the swarm may have run on an external one under Compose.
+// mayChangeLocalAddress reports whether the engine chooses the address of v on a local network. A service that is new to the
+// swarm counts only on an external network, where it may have run under Compose.
 func mayChangeLocalAddress(v *api.Service, created bool) bool {
 	return slices.ContainsFunc(state.LocalNetworksOf(v.Spec.Task), func(n state.LocalNetwork) bool {
 		return n.IPv4Address == "" && (!created || n.Definition == nil)

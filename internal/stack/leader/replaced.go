@@ -33,7 +33,7 @@ func (r *run) reviewReplacedFiles(_ *store.Store, tx *store.Tx, changes []store.
 	return nil
 }
 
-// replacedFiles returns the secrets and configs of v that are not those which it had before the deploy.
+// replacedFiles returns the secrets and configs of v whose IDs differ from the IDs that v had before the deploy.
 func (r *run) replacedFiles(s *store.Snapshot, v *api.Service) []object.File {
 	var replaced []object.File
 	for _, planned := range r.request.Services {

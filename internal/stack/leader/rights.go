@@ -18,7 +18,7 @@ func (r *run) startedByOther(ctx context.Context) bool {
 	return caller.Restricted() && caller.UserID != r.record.Caller.GetUserId()
 }
 
-// checkReturn returns why the caller in ctx may not have a service go back to a return point of r.
+// checkReturn returns an error if the caller in ctx may not cause a service to go back to a return point of r.
 func (r *run) checkReturn(ctx context.Context, s *store.Snapshot, point *skep.ReturnPoint) error {
 	if point.Spec == nil || !r.startedByOther(ctx) {
 		return nil

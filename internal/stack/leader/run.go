@@ -114,8 +114,8 @@ func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
 	return writes
 }
 
-// Apply implements deploy.Swarm. Like Compose, it starts the replicas that 'docker stop' has left stopped, also those
-// of a service that it does not change.
+// Apply implements deploy.Swarm. Like Compose, it starts the replicas that 'docker stop' has left stopped, even in a service
+// that it does not change.
 func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (deploy.Applied, error) {
 	applied, err := r.write(ctx, options)
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 // (see [Leader.Declines]).
 func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*skep.ListDeploysResponse, error) {
 	if r.GetId() == "" {
-		// A client that has just interrupted its deploy must find that one, and not the one before.
+		// Wait for a commit in progress. A client that has just interrupted its deploy must find that deploy, not the
+		// previous deploy.
 		if err := l.commitLock.do(ctx, func() error { return nil }); err != nil {
 			return nil, err
 		}

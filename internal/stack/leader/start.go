@@ -35,7 +35,8 @@ func statusSince(s *store.Snapshot, v *api.Service, c *skep.ServiceConvergence, 
 	return c
 }
 
-// failedOnlyBefore reports whether v can still run its spec in every slot, and no task has failed since a time.
+// failedOnlyBefore reports whether v can still run its spec in every slot, and no task has failed since the start operation
+// began.
 func failedOnlyBefore(s *store.Snapshot, v *api.Service, c *skep.ServiceConvergence, began time.Time) bool {
 	if c.GivenUp > 0 || c.Running > c.UpToDate {
 		return false

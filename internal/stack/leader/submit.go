@@ -182,7 +182,7 @@ func (l *Leader) startFor(ctx context.Context, d *skep.StackDeploy, r *apply.Req
 	})
 }
 
-// start stores a deploy with its files and its revision. It takes the place of the older ones.
+// start stores a deploy with its files and its revision. The new deploy replaces the deploys in older.
 func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Request, record *skep.StackRecord, p *plan.Prediction, older []*run) error {
 	err := writeFiles(ctx, l.planner.Store, d, r)
 	if err == nil && p.After != nil {
@@ -279,8 +279,8 @@ func (r *run) overlaps(other *apply.Request) bool {
 	return false
 }
 
-// awaitUndos returns what has to end before a newer deploy can replace the older ones, or "". It hurries their
-// undos, which must write everything but need not wait for the result.
+// awaitUndos describes what has to end before a new deploy can replace the older deploys, or returns "". Their undos must
+// still write every service, but are told not to wait for the services to converge.
 func (l *Leader) awaitUndos(ctx context.Context, older []*run) (waitsFor string, _ error) {
 	for _, r := range older {
 		if r.record.Phase == skep.StackDeploy_WRITING && r.record.Undoes == "" {

@@ -116,8 +116,8 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	return l.start(ctx, d, r, record, p, nil)
 }
 
-// predictUndo leaves out the services that cannot return, for example because their secret was removed, so that
-// the others do. refusal describes the first of those.
+// predictUndo plans an undo. It omits the services whose earlier spec cannot be written, for example because their secret
+// was removed, so that the other services are still undone. The returned refusal describes the first omitted service.
 func (l *Leader) predictUndo(ctx context.Context, options *skep.StackOptions, u deploy.Undo,
 ) (_ *apply.Request, _ *plan.Prediction, refusal string, _ error) {
 	s := l.planner.Store.Read()

@@ -65,7 +65,7 @@ func (l *Leader) stepUpdates(ctx context.Context) (busy bool, _ error) {
 	return busy, errors.Join(errs...)
 }
 
-// step does what the phase requires. Before the deploy, an error that would recur gives the update up.
+// step does what the phase requires. Before the deploy, a permanent error ends the update.
 func (u *update) step(ctx context.Context) error {
 	switch {
 	case u.record.Phase == skep.UnattendedUpdate_RESUMING:
@@ -296,7 +296,8 @@ func (u *update) stop(ctx context.Context, names []string) (bool, error) {
 	return len(active)+len(tasks) == 0, u.stopInOrder(u.cfg.Audit(ctx), u.record.Stack, active, tasks)
 }
 
-// unstoppedOf returns those of the named services that are not labelled as stopped, and their tasks that have not ended.
+// unstoppedOf returns the named services that are not labelled as stopped, and the named services' tasks that have not
+// ended.
 func unstoppedOf(s *store.Snapshot, stack string, names []string) ([]*api.Service, []*api.Task) {
 	active := slices.DeleteFunc(object.ServicesOf(s, stack), func(v *api.Service) bool {
 		return state.StackStopped(v.Spec) || !slices.Contains(names, store.NameOf(v))

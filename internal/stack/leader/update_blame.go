@@ -58,7 +58,7 @@ func evidenceOfSite(failure skep.StackDeploy_SiteFailure) evidence {
 	}
 }
 
-// evidenceOfService looks at the task that has failed a service, or at those for which d has waited in vain.
+// evidenceOfService examines the task that made a service fail, or else the tasks that d was still waiting for.
 func evidenceOfService(s *store.Snapshot, d *skep.StackDeploy, part *skep.DeployedService) (found evidence) {
 	v, exists := s.Services.Get(part.Id)
 	wasAwaited := d.Outcome == skep.StackDeploy_TIMED_OUT && !part.Finished

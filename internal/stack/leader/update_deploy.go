@@ -129,7 +129,8 @@ func (u *update) whileDeploying(ctx context.Context) error {
 	return u.enter(ctx, skep.UnattendedUpdate_RETURNING)
 }
 
-// updateDeferred gives the deferred services their new images before they start. The old ones could damage migrated data.
+// updateDeferred gives the deferred services their new images before they start. For example, the deploy has timed out after
+// migrating the database, and a queue consumer with the old image could damage the migrated data.
 func (u *update) updateDeferred(ctx context.Context, d *skep.StackDeploy) error {
 	for name := range u.record.Images {
 		err := u.planner.Store.Update(u.cfg.Audit(ctx), func(tx *store.Tx) error {
@@ -176,7 +177,7 @@ func (u *update) noteProgress(ctx context.Context, d *skep.StackDeploy) error {
 	})
 }
 
-// hasStartedAny reports whether a task of the named services has started with their new image since a time.
+// hasStartedAny reports whether any task that was created since the given time has started with its service's new image.
 func hasStartedAny(s *store.Snapshot, images map[string]string, since time.Time) bool {
 	for name, image := range images {
 		v, exists := s.Services.Named(name)

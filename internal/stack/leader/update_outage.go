@@ -16,7 +16,7 @@ import (
 	"skep/store"
 )
 
-// outagePatience is how long the deploys of an unattended update wait for a node that is down. An owner is awake by then.
+// outagePatience is how long the deploys of an unattended update wait for a node that is down. The user is awake by then.
 const outagePatience = 12 * time.Hour
 
 // waitsOutOutage reports whether d is a deploy of an unattended update, and a node that has had a task of its stack is down.
@@ -38,8 +38,8 @@ func waitsOutOutage(s *store.Snapshot, d *skep.StackDeploy, now time.Time) bool 
 	return false
 }
 
-// neededForVerdict returns the services without which d cannot be judged: those that it changes, its sites, the proxies,
-// and all that these use. The outage of any other service must not keep visitors waiting, or a site unchecked.
+// neededForVerdict returns the services without which d cannot be judged: the changed services, the services with sites, the
+// proxies, and their dependencies. The outage of any other service must not keep visitors waiting, or a site unchecked.
 func neededForVerdict(s *store.Snapshot, d *skep.StackDeploy) []string {
 	var names []string
 	for _, part := range d.Services {

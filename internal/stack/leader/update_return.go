@@ -42,8 +42,8 @@ const (
 
 func returnID(updateID string) string { return updateID + " return" }
 
-// noteObstacle stores the first reason against a return. Each step looks for one from the backup's last pass on, because
-// a writer may be gone by the time of the decision.
+// noteObstacle stores the first reason against restoring the data. Every step from the backup's last pass on calls it,
+// because a service that has written may be gone by the time of the decision.
 func (u *update) noteObstacle(ctx context.Context) error {
 	if u.record.ReturnObstacle != "" {
 		return nil
@@ -55,7 +55,7 @@ func (u *update) noteObstacle(ctx context.Context) error {
 	return u.save(ctx)
 }
 
-// returnObstacle says what else than the judged versions could write to the data of a stack now, or returns "".
+// returnObstacle describes anything other than the judged services that could write to the stack's data now, or returns "".
 func returnObstacle(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	if !u.NeedsBackup {
 		return "the stack has no data that is backed up"
@@ -126,7 +126,7 @@ func judgedServices(u *skep.UnattendedUpdate) (names []string) {
 	return names
 }
 
-// isIsolated reports whether a task can reach no data, like those that pull an image or load a dump.
+// isIsolated reports whether a task can reach no data, as is true of a task that pulls an image or loads a dump.
 func isIsolated(task *api.TaskSpec) bool {
 	settings := state.HostSettingsOf(task)
 	hasNetwork := len(task.Networks)+len(settings.Networks) > 0 || settings.NetworkOf != ""
@@ -151,7 +151,9 @@ func sourcesOfServices(s *store.Snapshot, names []string) (sources []string) {
 	return sources
 }
 
-// otherWriter names a service that the update does not stop, and that writes to data of one that a return would restore.
+// otherWriter describes a service that the update does not stop, and that writes to data which the rollback would restore.
+// For example, a service of another stack shares the volume of uploads, and the restore would lose its files. It returns ""
+// if there is no such service.
 func otherWriter(s *store.Snapshot, u *skep.UnattendedUpdate, judged []string) string {
 	own := slices.Concat(judged, u.Draft.Unattended.Deferred)
 	restored := sourcesOfServices(s, own)

@@ -23,7 +23,7 @@ func (l *Leader) waitFor(r *apply.Request, what string) *skep.ApplyStackResponse
 	return &skep.ApplyStackResponse{WaitsFor: what, WaitingSince: since}
 }
 
-// checkNoNewerDeploy refuses a deploy that has waited, if it would take back what a later one has changed meanwhile.
+// checkNoNewerDeploy refuses a deploy that has waited, if it would overwrite what a later deploy has changed meanwhile.
 func checkNoNewerDeploy(r *apply.Request, p *plan.Prediction) error {
 	since := r.Options.Deploy.WaitingSince
 	if since == nil {

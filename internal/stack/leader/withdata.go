@@ -65,7 +65,8 @@ func (l *Leader) stepDataRollbacks(ctx context.Context) (busy bool, _ error) {
 	return busy, errors.Join(errs...)
 }
 
-// step does what the phase requires. An error that would recur gives the rollback up, and any other is retried.
+// step does what the phase requires. After a permanent error the rollback is given up, and after a transient error the step
+// is retried.
 func (b *dataRollback) step(ctx context.Context) error {
 	err := b.advance(ctx)
 	if err == nil || isTransient(ctx, err) {
@@ -108,7 +109,7 @@ func (b *dataRollback) restores(s *store.Snapshot) restore.Group {
 }
 
 // obstacle returns why the rollback cannot continue, or nil: a restore has failed, or a node has been down for too long.
-// During PREPARING the stack still serves, so a node gets enough time to reboot. Later phases wait less.
+// During PREPARING the stack still serves, so the rollback waits longer for a node than in the later phases.
 func (b *dataRollback) obstacle(s *store.Snapshot) error {
 	patience := operation.StoppedPatience
 	if b.record.Phase == skep.DataRollback_PREPARING {

@@ -103,8 +103,8 @@ func returnToCompletion(tx *store.Tx, v *api.Service, tasks []*api.Task) error {
 	return tx.Update(t)
 }
 
-// completionToKeep returns the index of the last task that has completed with an image. If the history has dropped that
-// one, any completed task stands in for it. The result is -1 if there is none.
+// completionToKeep returns the index of the last task that has completed with the given image. If the task history has
+// dropped that task, another completed task is used. The result is -1 if no task has completed.
 func completionToKeep(tasks []*api.Task, image string) int {
 	standIn := -1
 	for i, t := range slices.Backward(tasks) {

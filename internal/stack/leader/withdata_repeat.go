@@ -79,8 +79,8 @@ func restoresToUndo(s *store.Snapshot, b *skep.DataRollback) (ids []string) {
 	return ids
 }
 
-// hasLeftDataInDoubt reports whether a node may have exchanged data for b without saying so. No revision is then known to
-// go with the data.
+// hasLeftDataInDoubt reports whether a node may have exchanged data for b without reporting the exchange. It is then unknown
+// which revision matches the data.
 func hasLeftDataInDoubt(s *store.Snapshot, b *skep.DataRollback) bool {
 	return slices.ContainsFunc(b.RestoreIds, func(id string) bool {
 		r, _ := collection.VolumeRestores().Get(s, state.VolumeRestoreID(id))

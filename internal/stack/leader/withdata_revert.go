@@ -140,7 +140,7 @@ func slotKeepers(tasks []*api.Task) map[uint64]string {
 	return newest
 }
 
-// retire has a stopped task removed. One that has to keep its slot gets the spec of its service instead.
+// retire marks a stopped task for removal. A task that has to keep its slot gets the spec of its service instead.
 func retire(tx *store.Tx, v *api.Service, taskID string, keepsSlot bool) error {
 	t, exists := tx.Tasks.Get(taskID)
 	if !exists {

@@ -26,11 +26,11 @@ import (
 // writesBudget limits how long one call of unsavedWriters waits for the nodes. The caller has locked deployLock meanwhile.
 const writesBudget = 10 * time.Second
 
-// HasWritten reports whether the data of a task may have changed since it started. previous is the last task of its slot
-// that had the older image, or nil.
+// HasWritten reports whether the data of the task t may have changed since t started. The task previous is the last task in
+// the same slot that had the older image, or nil.
 type HasWritten func(ctx context.Context, s *store.Snapshot, t, previous *api.Task) bool
 
-// AskForWrites returns a [HasWritten] that asks the task's node, and assumes a write unless that rules it out.
+// AskForWrites returns a [HasWritten] that asks the task's node, and assumes a write unless the node rules it out.
 func AskForWrites(ask swarmds.Ask) HasWritten {
 	return func(ctx context.Context, s *store.Snapshot, t, previous *api.Task) bool {
 		if previous == nil { // earlier tasks with the new image may have been deleted too
@@ -93,7 +93,7 @@ func (r *run) unsavedWriters(ctx context.Context, selected []string) (writers []
 	return writers
 }
 
-// olderImage returns the image that the undo r gives a service, or "" if it removes that.
+// olderImage returns the image that the undo r gives a service, or "" if the undo removes the service.
 func (r *run) olderImage(name string) string {
 	for _, spec := range r.request.Specs() {
 		if spec.Annotations.Name == name {
@@ -108,7 +108,7 @@ func (r *run) hasOlderImage(s *store.Snapshot, name string) bool {
 	return exists && imageOf(v.Spec.GetTask()) == r.olderImage(name)
 }
 
-// newImageHasWritten examines, in each slot of a service, the tasks that have followed the last one with the older image.
+// newImageHasWritten examines, in each slot of a service, the tasks that started after the last task with the older image.
 func (r *run) newImageHasWritten(ctx context.Context, s *store.Snapshot, name string) bool {
 	v, exists := s.Services.Named(name)
 	if !exists {

@@ -43,7 +43,7 @@ func (r *Runner) dailyLookups(s *store.Snapshot) (due []*tag) {
 	return due
 }
 
-// lookUp asks the registries about some tags, and stores the answers.
+// lookUp asks the registries about the given tags, and stores the answers.
 func (r *Runner) lookUp(ctx context.Context, tags []*tag) error {
 	if len(tags) == 0 {
 		return nil

@@ -23,7 +23,8 @@ func (r *Runner) announce(record *skep.AutoUpdates, m *skep.Notification) {
 	record.News = record.News[max(0, len(record.News)-keptNews):]
 }
 
-// announceOnce is announce for a failure that has left the stack alone. That may recur at every turn with the same image.
+// announceOnce announces a failure only once for each image. It is for failures that have not touched the stack, which may
+// recur at every turn.
 func (r *Runner) announceOnce(record *skep.AutoUpdates, f *skep.FollowedTag, m *skep.Notification) {
 	if f.AnnouncedDigest == f.NewDigest {
 		return

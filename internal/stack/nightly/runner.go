@@ -149,14 +149,16 @@ func (r *Runner) refresh(ctx context.Context, stack string) error {
 	})
 }
 
-// hasDataLeft reports whether a removed stack has data, on which its rejected images must not run if it is deployed again.
+// hasDataLeft reports whether a removed stack still has data. Its record is then kept, so that a rejected image does not run
+// on the data if the stack is deployed again.
 func hasDataLeft(s *store.Snapshot, stack string) bool {
 	return slices.ContainsFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
 		return claims.BelongsTo(s, c.Service, stack)
 	})
 }
 
-// advance returns the entry of a tag with the turn that has come, if any. f is nil for a new tag.
+// advance updates the stored entry of a tag, and marks the tag as due if a scheduled time has passed. f is nil for a new
+// tag.
 func (t *tag) advance(f *skep.FollowedTag, now time.Time) *skep.FollowedTag {
 	if f == nil {
 		f = &skep.FollowedTag{Tag: t.name}

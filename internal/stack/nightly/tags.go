@@ -89,7 +89,7 @@ func (t *tag) deployed() string {
 	return strings.Join(slices.Compact(images), " ")
 }
 
-// imagesWith returns the images that move the services of a tag to a digest, by the names of those that lack it.
+// imagesWith returns the tag's image with the given digest for each service that has another image, keyed by service name.
 func (t *tag) imagesWith(digest string) map[string]string {
 	images := map[string]string{}
 	for _, svc := range t.services {
@@ -147,7 +147,7 @@ func entryOf(record *skep.AutoUpdates, name string) *skep.FollowedTag {
 	return nil
 }
 
-// hasCome reports whether a schedule has a time after since, and up to now.
+// hasCome reports whether a scheduled time lies in the interval (since, now].
 func hasCome(times *cron.Schedule, since, now time.Time) bool {
 	next := times.Next(since)
 	return !next.IsZero() && !next.After(now)

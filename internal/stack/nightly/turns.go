@@ -93,8 +93,8 @@ func (r *Runner) staleTags(record *skep.AutoUpdates) (stale []*tag) {
 	return stale
 }
 
-// inOrderOfTurns returns the tags of a stack, beginning after that of its last update. A tag whose updates keep failing
-// thus cannot end every night for the others.
+// inOrderOfTurns returns the tags of a stack, beginning after the tag of the last update. A failed update blocks the other
+// tags for the night, so a tag that keeps failing must not always come first.
 func inOrderOfTurns(s *store.Snapshot, stack string) []*tag {
 	tags, last := tagsOf(s, stack), object.UpdateOf(s, stack)
 	first := slices.IndexFunc(tags, func(t *tag) bool { return t.isIn(last) }) + 1
