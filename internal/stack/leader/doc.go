@@ -29,5 +29,6 @@
 //     changes after the writers have stopped; some databases and the infrastructure keep running (update_roles.go).
 //   - The judged services of an update run while the visitors are held. The deferred services, such as queue consumers,
 //     start only after the sites have passed their checks.
+//   - The watch is the last two minutes of an update's deploy, in which a crash of the new image still fails the deploy.
 //   - The return of an update is its automatic rollback with data.
 package leader
