@@ -54,8 +54,6 @@ type Config struct {
 	// PluginDir is the directory of CSI driver sockets. VolumesDir is the absolute path under
 	// which cluster volumes are mounted. Leave both empty to disable cluster volumes.
 	PluginDir, VolumesDir string
-	// PluginEngine is the address of a Docker Engine whose managed plugins are used too. Optional.
-	PluginEngine string
 	// FIPS is reported in the node description.
 	FIPS bool
 	// Now timestamps task statuses. The default is time.Now.

@@ -84,7 +84,7 @@ func newWorker(cfg Config, refresh func()) *worker {
 	}
 	w.journal = newJournal(cfg.Storage, cfg.Log, w.record)
 	w.volumes = csi.New(csi.Config{
-		Drivers: plugin.Dir(cfg.PluginDir), Engine: cfg.PluginEngine, Dir: cfg.VolumesDir, Secret: w.deps.secret, InUse: w.hasVolume,
+		Drivers: plugin.Dir(cfg.PluginDir), Dir: cfg.VolumesDir, Secret: w.deps.secret, InUse: w.hasVolume,
 		Arrived: w.retryNow, Described: refresh, Spawn: func(f func(context.Context)) { w.spawn(f) }, Log: cfg.Log,
 	})
 	return w

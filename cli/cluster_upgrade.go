@@ -17,6 +17,7 @@ import (
 	"skep/internal/sys/hostsetup"
 	"skep/internal/sys/version"
 	"skep/internal/text/escape"
+	"skep/model"
 )
 
 // upgrade installs a package on the machines of a swarm, and restarts their swarmds one at a time.
@@ -66,6 +67,9 @@ func (u *upgrade) run(ctx context.Context, urls []string) error {
 	if u.before, err = u.readHealth(ctx); err != nil {
 		return err
 	}
+	if err := u.refuseDockerExecutor(ctx); err != nil {
+		return err
+	}
 	if err := tooFarBehind(u.before); err != nil && len(u.before.Managers) > 1 {
 		return exitf(ExitFailed, "nothing was changed, because %s", err)
 	}
@@ -105,6 +109,32 @@ func (u *upgrade) run(ctx context.Context, urls []string) error {
 	}
 	fmt.Fprintln(u.Out, "\nEvery swarmd is upgraded.")
 	return nil
+}
+
+// refuseDockerExecutor returns an error if a node has last run with --executor docker. Only that executor makes a
+// swarmd advertise containers: a Docker Engine advertises no runtime, and a paired node is listed as its engine.
+func (u *upgrade) refuseDockerExecutor(ctx context.Context) error {
+	control, err := u.conn.control()
+	if err != nil {
+		return err
+	}
+	nodes, err := nodeFinder(control).list(ctx, query{})
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, n := range nodes {
+		if model.RunsSwarmd(n) && model.HasRuntime(n, model.RuntimeContainer) {
+			names = append(names, nodeName(n))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return exitf(ExitFailed, "nothing was changed, because these nodes run with --executor docker: %s\n%s\n"+
+		"If such a node is gone for good, remove it instead: swarmctl node rm NODE",
+		strings.Join(names, ", "), hostsetup.DockerExecutorRemoved)
 }
 
 // tooFarBehind returns an error if a manager cannot run beside one of this release.

@@ -8,6 +8,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/feature"
 	"skep/internal/observe/problem"
+	"skep/internal/state/pair"
+	"skep/internal/sys/hostsetup"
 	"skep/internal/sys/version"
 )
 
@@ -36,6 +38,24 @@ func TestUpgradeRefusesSeveralManagersThatAreTooFarBehind(t *testing.T) {
 		s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE // it has been upgraded by hand, and refuses the others
 		want := feature.CheckRollingUpgrade("manager host-m2", "0.11.0+59bb0a9")
 		s.ctl("cluster", "upgrade").expect(t, ExitFailed, "nothing was changed, because "+want.Error())
+	})
+}
+
+func TestUpgradeRefusesOnlyNodesWithTheDockerExecutor(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 1, 4)
+		for id, plugins := range map[string][]*api.PluginDescription{
+			"m1": {{Type: "Runtime", Name: "process"}},
+			"w1": {{Type: "Runtime", Name: "none"}, pair.EnginePlugin()},
+			"w2": {{Type: "Network", Name: "overlay"}, {Type: "Volume", Name: "local"}}, // a Docker Engine
+			"w3": {{Type: "Runtime", Name: "container"}, {Type: "Volume", Name: "local"}},
+			"w4": {{Type: "Runtime", Name: "none"}},
+		} {
+			s.editNode(id, func(n *api.Node) { n.Description.Engine.Plugins = plugins })
+		}
+		s.ctl("cluster", "upgrade").expect(t, ExitFailed,
+			"nothing was changed, because these nodes run with --executor docker: host-w3\n"+hostsetup.DockerExecutorRemoved)
 	})
 }
 

@@ -13,12 +13,12 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/sys/hostsetup"
 )
 
 // Values of Config.Executor.
 const (
 	executorProcess = "process"
-	executorDocker  = "docker"
 	executorNone    = "none"
 )
 
@@ -68,7 +68,7 @@ type Config struct {
 	Hostname string
 	// Generic lists the node's resources other than CPU and memory.
 	Generic []*api.GenericResource
-	// Executor selects how tasks run: "process", "docker" or "none".
+	// Executor selects how tasks run: "process" or "none".
 	Executor string
 	// Engine is the socket of a local Docker Engine to pair with. The engine joins the
 	// swarm, and the two appear as one node. If Engine is empty, a stored pairing is undone.
@@ -135,9 +135,11 @@ type Config struct {
 // check validates the configuration before anything is written or opened.
 func (c Config) check() error {
 	switch c.Executor {
-	case executorProcess, executorDocker, executorNone:
+	case executorProcess, executorNone:
+	case "docker":
+		return errors.New(hostsetup.DockerExecutorRemoved)
 	default:
-		return fmt.Errorf("--executor %q: choose process, docker or none", c.Executor)
+		return fmt.Errorf("--executor %q: choose process or none", c.Executor)
 	}
 	if !slices.Contains([]string{"", "auto", "on", "off"}, c.Gossip) {
 		return fmt.Errorf("--gossip %q: choose auto, on or off", c.Gossip)
@@ -174,8 +176,6 @@ func (c Config) checkDocker() error {
 	case c.DataPathAddr != "" && c.Engine == "":
 		return errors.New("--data-path-addr without --engine: only a Docker Engine carries overlay traffic; omit the flag")
 	case c.Engine == "":
-	case c.Executor == executorDocker:
-		return errors.New("--engine with --executor docker: the paired engine already runs the containers; omit --executor")
 	case c.Gossip == "on":
 		return errors.New("--engine with --gossip on: the paired engine needs port 7946; omit --gossip")
 	case c.Hostname != "":

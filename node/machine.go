@@ -15,7 +15,6 @@ import (
 
 	"skep/agent"
 	"skep/agent/exec"
-	"skep/agent/exec/docker"
 	"skep/agent/exec/process"
 	"skep/internal/sys/vfs"
 	"skep/rpc"
@@ -100,10 +99,6 @@ func (n *node) executor() (exec.Executor, error) {
 		return n.machine.Executor, nil
 	case n.cfg.Executor == executorNone:
 		return noExecutor{n.cfg.Version}, nil
-	case n.cfg.Executor == executorDocker:
-		return docker.New(docker.Config{
-			Node: n.identity.NodeID(), ImagesDir: n.dir.join(imagesDir), Generic: n.cfg.Generic, Log: n.cfg.Log,
-		})
 	}
 	return process.New(process.Config{
 		DefaultUser: n.cfg.DefaultTaskUser,

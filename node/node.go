@@ -41,7 +41,6 @@ const (
 	volumesDir = "volumes"
 	tasksFile  = "tasks.db"
 	tasksDir   = "tasks"
-	imagesDir  = "images"
 	layersDir  = layers.DirName
 	// stopTasksTimeout is how long tasks get to stop on shutdown before they are killed.
 	stopTasksTimeout = 30 * time.Second
@@ -299,7 +298,7 @@ func (n *node) newAgent(ctx context.Context) (close func() error, err error) {
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage, Plugins: plugins,
 		Connect: n.conn.connect, ManagerCount: n.conn.managerCount, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
-		PluginDir: n.cfg.PluginDir, PluginEngine: n.cfg.executorEngine(), VolumesDir: n.dir.join(volumesDir),
+		PluginDir: n.cfg.PluginDir, VolumesDir: n.dir.join(volumesDir),
 		Alongside: n.tunnels.Listen, Now: n.cfg.Now, Log: n.cfg.Log,
 	})
 	if err != nil {

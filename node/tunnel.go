@@ -118,8 +118,7 @@ func (n *node) findTask(ctx context.Context, id string) (tunnel.Task, error) {
 	case supported:
 		return task, nil
 	case controller != nil:
-		return nil, model.Errorf(model.Precondition,
-			"its executor cannot reach into tasks: start swarmd with --engine instead of --executor docker")
+		return nil, model.Errorf(model.Precondition, "its executor cannot reach into tasks")
 	case n.engine != nil:
 		return n.parts.tasks.Task(ctx, id)
 	}

@@ -27,6 +27,7 @@ contents:
   # As a conffile, it could stop an upgrade with a question.
   - {src: share/doc/skep/needrestart.conf, dst: /etc/needrestart/conf.d/skep.conf}
 scripts:
+  preinstall: ../debian/preinst
   postinstall: ../debian/postinst
   preremove: ../debian/prerm
   postremove: ../debian/postrm

@@ -193,10 +193,6 @@ test-nights: build app-images ## Six nights of automatic updates, good and bad, 
 test-power-cuts: build ## A site loses each of its machines, and is repaired with the printed commands.
 	$(ENGINE_TEST) -parallel=1 -run='^TestPowerCuts' . $(TESTFLAGS)
 
-.PHONY: test-docker
-test-docker: ## The docker executor of swarmd.
-	agent/exec/docker/testdata/engine $(GO) test -count=1 ./agent/exec/docker $(TESTFLAGS)
-
 ## Long searches, for `make soak`
 
 .PHONY: sim sim-new test-seeds

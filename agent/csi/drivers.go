@@ -27,7 +27,7 @@ const (
 // drivers caches each CSI driver's NodeGetInfo response and refreshes it in the background, so
 // that a hung or restarting driver does not change the node description.
 type drivers struct {
-	finder  plugin.Finder
+	dir     plugin.Dir
 	spawn   func(func(context.Context))
 	changed func()
 
@@ -42,10 +42,10 @@ type driver struct {
 	probed chan struct{}    // closed when the probe in flight finishes; nil if there is none
 }
 
-// list returns the sorted driver names. After an error, such as an engine outage, it also includes
-// the names that it returned last time.
-func (d *drivers) list(ctx context.Context) ([]string, error) {
-	names, err := d.finder.NodeDrivers(ctx)
+// list returns the sorted driver names. After an error, it also includes the names that it
+// returned last time.
+func (d *drivers) list() ([]string, error) {
+	names, err := d.dir.Names()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err != nil {
@@ -58,10 +58,10 @@ func (d *drivers) list(ctx context.Context) ([]string, error) {
 
 // describe returns the drivers that have responded. The result is usable even with an error.
 func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
-	if d.finder == (plugin.Finder{}) {
+	if d.dir == "" {
 		return nil, nil
 	}
-	names, err := d.list(ctx)
+	names, err := d.list()
 	d.once.Do(func() { d.spawn(func(ctx context.Context) { d.watch(ctx, names) }) })
 	ctx, cancel := context.WithTimeout(ctx, firstProbeWait)
 	defer cancel()
@@ -102,7 +102,7 @@ func (d *drivers) watch(ctx context.Context, before []string) {
 			continue
 		case <-scan.C:
 		}
-		if now, _ := d.list(ctx); !slices.Equal(now, before) {
+		if now, _ := d.list(); !slices.Equal(now, before) {
 			before = now
 			d.changed()
 		}
@@ -151,7 +151,7 @@ func (d *drivers) probe(name string) <-chan struct{} {
 
 // fetchInfo returns nil on any error, because the plugin may not be a CSI driver at all.
 func (d *drivers) fetchInfo(ctx context.Context, name string) *api.NodeCSIInfo {
-	driver, err := d.finder.Driver(ctx, name)
+	driver, err := d.dir.Driver(name)
 	if err != nil {
 		return nil
 	}

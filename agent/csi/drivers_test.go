@@ -1,28 +1,29 @@
 package csi
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 
+	"skep/internal/plugin"
 	"skep/internal/plugin/plugintest"
 )
 
-func TestDriversSurviveEngineOutage(t *testing.T) {
+func TestDriversSurviveAnUnreadableDirectory(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	plugintest.Start(t, m.drivers, "dir", "here")
-	v, _ := m.agent()
-	v.drivers.finder.Engine = "unix://" + filepath.Join(t.TempDir(), "stopped.sock")
-	<-v.drivers.probe("dir")
-	if infos := v.Describe(t.Context()); len(infos) != 1 {
-		t.Errorf("without the engine, the socket driver is described as %v", infos)
+	notADirectory := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(notADirectory, nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
-
-	v, _ = m.agent()
+	v, _ := m.agent()
 	<-v.drivers.probe("dir")
-	v.drivers.finder.Dir, v.drivers.finder.Engine = "", "unix://"+filepath.Join(t.TempDir(), "stopped.sock")
-	v.drivers.listed = []string{"dir"} // as if the engine had listed it before it stopped
+	if _, err := v.drivers.list(); err != nil {
+		t.Fatal(err)
+	}
+	v.drivers.dir = plugin.Dir(notADirectory)
 	if infos := v.Describe(t.Context()); len(infos) != 1 {
-		t.Errorf("without the engine, the managed driver is described as %v", infos)
+		t.Errorf("the driver is described as %v", infos)
 	}
 }

@@ -36,7 +36,7 @@ func (s *Volumes) mount(ctx context.Context, a *api.VolumeAssignment) error {
 		}
 		secrets[r.GetKey()] = string(secret.GetSpec().GetData())
 	}
-	driver, err := s.drivers.finder.Driver(ctx, a.GetDriver().GetName())
+	driver, err := s.cfg.Drivers.Driver(a.GetDriver().GetName())
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (s *Volumes) unmount(ctx context.Context, id string, r record) error {
 	if _, err := os.Stat(string(at)); errors.Is(err, os.ErrNotExist) {
 		return nil // never mounted
 	}
-	driver, err := s.drivers.finder.Driver(ctx, r.Driver)
+	driver, err := s.cfg.Drivers.Driver(r.Driver)
 	if err != nil {
 		return err
 	}

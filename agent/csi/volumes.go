@@ -17,11 +17,10 @@ import (
 	"skep/model"
 )
 
-// Config configures Volumes. All fields except Drivers, Engine and Dir are required.
+// Config configures Volumes. All fields except Drivers and Dir are required.
 type Config struct {
-	// Drivers and Engine locate the CSI drivers; see plugin.Finder.
+	// Drivers holds the sockets of the CSI drivers.
 	Drivers plugin.Dir
-	Engine  string
 	// Dir is the absolute path of the per-volume directories. It is created on first use.
 	Dir string
 	// Secret returns a secret that a driver needs.
@@ -70,7 +69,7 @@ const recordFile = "driver.json"
 // New returns a Volumes that includes the volumes a previous agent left in cfg.Dir.
 func New(cfg Config) *Volumes {
 	s := &Volumes{cfg: cfg, volumes: map[string]*volume{}, unreported: map[string]bool{}, unmounted: make(chan struct{}, 1)}
-	s.drivers = drivers{finder: plugin.Finder{Dir: cfg.Drivers, Engine: cfg.Engine}, spawn: cfg.Spawn, changed: cfg.Described, known: map[string]*driver{}}
+	s.drivers = drivers{dir: cfg.Drivers, spawn: cfg.Spawn, changed: cfg.Described, known: map[string]*driver{}}
 	if cfg.Dir == "" {
 		return s
 	}

@@ -125,7 +125,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.availability, "availability", "active", "initial availability `MODE`: active, pause or drain")
 	f.StringVar(&o.hostname, "hostname", "", "`NAME` of this node (default: the machine's hostname)")
 	f.StringVar(&o.generic, "generic-node-resources", "", "user-defined resources as `KIND=VALUE`, such as fpga=2,gpu=U1,gpu=U2")
-	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process, docker or none; with --engine it defaults to none")
+	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process or none; with --engine it defaults to none")
 	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets (NAME.sock) of CSI drivers and secret providers")
 	f.StringVar(&o.defaultTaskUser, "default-task-user", "", "`USER[:GROUP]` that runs process tasks whose service sets no user (default: the user of swarmd)")
 	f.BoolVar(&o.noExec, "no-exec", false, "refuse 'swarmctl service exec' and 'port-forward' into this node's tasks")

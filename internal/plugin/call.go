@@ -28,7 +28,7 @@ const (
 )
 
 // dial connects to a CSI driver, with time and size limits on each call.
-func dial(name, socket string, shared *propagatedMount) (*Driver, error) {
+func dial(name, socket string) (*Driver, error) {
 	conn, err := grpc.NewClient("passthrough:///plugin",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithAuthority("localhost"),
@@ -41,7 +41,7 @@ func dial(name, socket string, shared *propagatedMount) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Driver{name, conn, csi.NewIdentityClient(conn), csi.NewControllerClient(conn), csi.NewNodeClient(conn), shared}, nil
+	return &Driver{name, conn, csi.NewIdentityClient(conn), csi.NewControllerClient(conn), csi.NewNodeClient(conn)}, nil
 }
 
 // callInterceptor applies CallTimeout and adds the driver and method to errors.

@@ -47,7 +47,7 @@ func (d Dir) Socket(name string) (string, error) {
 	}
 	if _, err := reference.ParseNormalizedNamed(name); err == nil && strings.Contains(name, "/") {
 		return "", model.Errorf(model.Precondition,
-			"plugin %s not found: managed plugins need a local Docker Engine; start swarmd with --engine or --executor docker", name)
+			"plugin %s not found: managed plugins need a local Docker Engine; start swarmd with --engine", name)
 	}
 	if name == "" || name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 		return "", model.Errorf(model.Invalid, "invalid plugin name %.80q: expected the NAME of a socket NAME%s in %s",

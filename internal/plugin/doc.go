@@ -1,6 +1,6 @@
 // Package plugin locates the plugins on a machine and is the client for CSI drivers.
 // A plugin called NAME listens on the Unix socket NAME.sock in the plugin directory,
-// or is a managed plugin of the local Docker Engine; see Finder.
+// or, for a manager, is a managed plugin of the paired Docker Engine; see Finder.
 //
 // Packages manager/csi and agent/csi decide which CSI calls to make. Package secrets
 // is the client for secret providers.

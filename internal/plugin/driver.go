@@ -17,12 +17,15 @@ type Driver struct {
 	identity   csi.IdentityClient
 	controller csi.ControllerClient
 	node       csi.NodeClient
-	shared     *propagatedMount // nil unless the driver is a managed plugin
 }
 
 // Driver connects to the named CSI driver. The caller must close it.
 func (d Dir) Driver(name string) (*Driver, error) {
-	return Finder{Dir: d}.Driver(context.Background(), name)
+	socket, err := d.Socket(name)
+	if err != nil {
+		return nil, err
+	}
+	return dial(name, socket)
 }
 
 // Close closes the connection.

@@ -21,16 +21,6 @@ func (p Place) staged() string { return filepath.Join(string(p), "staged") }
 // Path returns the publish target: a directory or a block device.
 func (p Place) Path() string { return filepath.Join(string(p), "volume") }
 
-// propagatedMount is the directory through which a managed plugin, which has its own root file
-// system, shares mounts with the host.
-type propagatedMount struct{ inPlugin, onHost string }
-
-// places returns the plugin's and the host's path of the directory that backs at.
-func (m propagatedMount) places(at Place) (inPlugin, onHost Place) {
-	id := filepath.Base(string(at))
-	return Place(filepath.Join(m.inPlugin, id)), Place(filepath.Join(m.onHost, id))
-}
-
 // Describe calls NodeGetInfo.
 func (d *Driver) Describe(ctx context.Context) (*api.NodeCSIInfo, error) {
 	result, err := d.node.NodeGetInfo(ctx, &csi.NodeGetInfoRequest{})
@@ -44,40 +34,16 @@ func (d *Driver) Describe(ctx context.Context) (*api.NodeCSIInfo, error) {
 	return info, nil
 }
 
-// Mount stages the volume, if the driver supports staging, and publishes it. For a managed
-// plugin, at.Path becomes a symlink into the plugin's propagated mount.
+// Mount stages the volume, if the driver supports staging, and publishes it.
 func (d *Driver) Mount(ctx context.Context, v *api.VolumeAssignment, secrets Secrets, at Place) error {
-	if d.shared == nil {
-		return d.mount(ctx, v, secrets, at, at)
-	}
-	if d.shared.inPlugin == "" {
-		return refusal{model.Errorf(model.Precondition, "plugin %s cannot share mounts with the host; set propagatedMount in its config.json", d.name)}
-	}
-	inPlugin, onHost := d.shared.places(at)
-	if err := os.Mkdir(string(onHost), 0o711); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	if err := d.mount(ctx, v, secrets, inPlugin, onHost); err != nil {
-		return err
-	}
-	if target, _ := os.Readlink(at.Path()); target == onHost.Path() {
-		return nil
-	}
-	if err := d.removeEmpty(at.Path()); err != nil {
-		return err
-	}
-	return os.Symlink(onHost.Path(), at.Path())
-}
-
-func (d *Driver) mount(ctx context.Context, v *api.VolumeAssignment, secrets Secrets, inPlugin, onHost Place) error {
 	supportsStaging, err := d.supportsStaging(ctx)
 	if err != nil {
 		return err
 	}
 	staged := ""
 	if supportsStaging {
-		staged = inPlugin.staged()
-		if err := os.MkdirAll(onHost.staged(), 0o700); err != nil {
+		staged = at.staged()
+		if err := os.MkdirAll(staged, 0o700); err != nil {
 			return err
 		}
 		if _, err := d.node.NodeStageVolume(ctx, &csi.NodeStageVolumeRequest{
@@ -88,13 +54,13 @@ func (d *Driver) mount(ctx context.Context, v *api.VolumeAssignment, secrets Sec
 		}
 	}
 	if _, err := d.node.NodePublishVolume(ctx, &csi.NodePublishVolumeRequest{
-		VolumeId: v.GetVolumeId(), PublishContext: v.GetPublishContext(), StagingTargetPath: staged, TargetPath: inPlugin.Path(),
+		VolumeId: v.GetVolumeId(), PublishContext: v.GetPublishContext(), StagingTargetPath: staged, TargetPath: at.Path(),
 		VolumeCapability: capability(v.GetAccessMode()), Readonly: readOnly(v.GetAccessMode()), Secrets: secrets,
 		VolumeContext: v.GetVolumeContext(),
 	}); err != nil {
 		return err
 	}
-	if _, err := os.Stat(onHost.Path()); err != nil {
+	if _, err := os.Stat(at.Path()); err != nil {
 		return model.Errorf(model.Internal,
 			"driver %s, NodePublishVolume: the call succeeded but the target is missing (%w); report this to the driver's maintainers", d.name, err)
 	}
@@ -104,21 +70,7 @@ func (d *Driver) mount(ctx context.Context, v *api.VolumeAssignment, secrets Sec
 // Unmount reverses Mount. It never deletes data: a target that is not empty afterwards is an
 // error.
 func (d *Driver) Unmount(ctx context.Context, volumeID string, at Place) error {
-	if d.shared == nil {
-		return d.unmount(ctx, volumeID, at, at)
-	}
-	if d.shared.inPlugin == "" {
-		return nil // Mount has refused it
-	}
-	inPlugin, onHost := d.shared.places(at)
-	if err := d.unmount(ctx, volumeID, inPlugin, onHost); err != nil {
-		return err
-	}
-	return d.removeEmpty(string(onHost), at.Path())
-}
-
-func (d *Driver) unmount(ctx context.Context, volumeID string, inPlugin, onHost Place) error {
-	if _, err := d.node.NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: volumeID, TargetPath: inPlugin.Path()}); err != nil {
+	if _, err := d.node.NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: volumeID, TargetPath: at.Path()}); err != nil {
 		return err
 	}
 	supportsStaging, err := d.supportsStaging(ctx)
@@ -126,15 +78,15 @@ func (d *Driver) unmount(ctx context.Context, volumeID string, inPlugin, onHost 
 		return err
 	}
 	if supportsStaging {
-		request := &csi.NodeUnstageVolumeRequest{VolumeId: volumeID, StagingTargetPath: inPlugin.staged()}
+		request := &csi.NodeUnstageVolumeRequest{VolumeId: volumeID, StagingTargetPath: at.staged()}
 		if _, err := d.node.NodeUnstageVolume(ctx, request); err != nil {
 			return err
 		}
 	}
-	return d.removeEmpty(onHost.Path(), onHost.staged())
+	return d.removeEmpty(at.Path(), at.staged())
 }
 
-// removeEmpty removes symlinks and empty mount points, if they exist.
+// removeEmpty removes empty mount points, if they exist.
 func (d *Driver) removeEmpty(paths ...string) error {
 	for _, dir := range paths {
 		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -41,7 +41,7 @@ func CheckAttach(m pair.Machine, spec *api.TaskSpec) error {
 		reason = "it runs a Docker Engine without swarmd: install Skep there and pair the two"
 	case m.Swarmd.GetStatus().GetState() == api.NodeStatus_DOWN:
 		reason = "its swarmd is down: start it"
-	case spec.GetContainer() != nil && m.Engine.GetId() == m.Swarmd.GetId():
+	case spec.GetContainer() != nil && m.Engine.GetId() == m.Swarmd.GetId(): // a worker of 0.13.0 or earlier
 		reason = "its executor cannot reach into tasks: start swarmd with --engine instead of --executor docker"
 	case strings.HasPrefix(version, "0.1."), strings.HasPrefix(version, "0.2."): // later versions answer for themselves
 		reason = "its swarmd is too old: upgrade it"

@@ -19,8 +19,8 @@ type negotiated struct {
 	announced string
 }
 
-// New returns a Client. It does not connect yet.
-func New(options ...client.Opt) (*Client, error) {
+// newClient returns a Client. It does not connect yet.
+func newClient(options ...client.Opt) (*Client, error) {
 	first, err := client.New(options...)
 	if err != nil {
 		return nil, err

@@ -28,5 +28,5 @@ func Dial(ctx context.Context, socket string) (net.Conn, error) {
 // AtSocket returns a Client that connects with [Dial].
 func AtSocket(socket string) (*Client, error) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return Dial(ctx, socket) }
-	return New(client.WithHost("unix://"+socket), client.WithDialContext(dial))
+	return newClient(client.WithHost("unix://"+socket), client.WithDialContext(dial))
 }
