@@ -167,8 +167,6 @@ test-engines-network: build ## Faults of the network between nodes.
 test-engines-moves: build ## Five faults during the move of a volume.
 	$(ENGINE_TEST) -parallel=2 -run='^TestMoveFaults' . $(TESTFLAGS)
 test-engines-backups: build latest-release ## Backups, disasters and restores.
-	$(BUILD) -tags=shortstall -o $(BIN)/shortstall/bin/ ./cmd/swarmd
-	GO=$(GO) tools/build-restic $(BIN)/shortstall/libexec/skep
 	$(ENGINE_TEST) -parallel=3 -run='^Test(Slow)?Backups|^TestRecovery' . $(TESTFLAGS)
 test-engines-takeover: build ## Every takeover, with one version of the engine.
 	$(ENGINE_TEST) -parallel=3 -run='^TestTakeover' . $(TESTFLAGS)
@@ -229,7 +227,7 @@ test-apps: build app-images ## test-apps-short with ten good and three bad deplo
 	$(ENGINE_TEST) -run='^TestApps' . $(TESTFLAGS)
 
 .PHONY: test-engines-long test-engines-variants test-engines-slow
-test-engines-long: build ## Half an hour without a false alarm, and the real limit of a hung backup.
+test-engines-long: build ## Half an hour without a false alarm, and the limit of a hung backup.
 	$(ENGINE_TEST) -parallel=4 -run='^TestSoakWaits' . $(TESTFLAGS)
 test-engines-variants: build ## The other faults of moves, types of storage and rounds, and a full subnet.
 	$(ENGINE_TEST) -parallel=2 -run='^TestSoak' -skip='^TestSoakWaits' . $(TESTFLAGS)

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// StallLimit is how long restic or a backup command may make no progress.
+const StallLimit = 15 * time.Minute
+
 // minProgress is more than a waiting restic reads and writes within StallLimit to refresh its lock.
 const minProgress = 256 << 10
 
