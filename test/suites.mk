@@ -106,9 +106,7 @@ CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -f
 RACE_CORE := ./raft ./raft/transport ./store ./store/loop ./rpc ./agent ./manager ./node ./internal/tunnel% ./internal/stack/leader%
 # These tests run in fake time, so other work on the machine cannot affect them.
 FAKE_TIME := ./internal/testing/testcluster ./internal/testing/sim
-# In Go 1.26 all timers of a synctest bubble share one context of the race detector, which crashes when two threads
-# run due timers at once. The detector compares the order of accesses, so it also finds races on one processor.
-RACE_TEST := CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -cpu=1 -tags=slow -skip=TestRollouts -timeout=60m
+RACE_TEST := CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -tags=slow -skip=TestRollouts -timeout=60m
 
 .PHONY: race-core
 race-core: ## The race detector on raft, the store, the loops and the servers.
