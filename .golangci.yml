@@ -111,7 +111,7 @@ linters:
     generated: strict
     rules:
       # Commands may print, sleep and exit.
-      - path: (^|/)(cmd|examples|tools|internal/testing/recode|peer)/
+      - path: (^|/)(cmd|examples|tools|internal/testing/recode|test/swarmbench|peer)/
         linters: [forbidigo]
       # archtest limits time.Sleep in tests to synctest bubbles; TestMain needs os.Exit.
       - path: _test\.go$

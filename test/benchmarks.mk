@@ -3,16 +3,18 @@
 
 ## Benchmarks (on an idle machine; all but the first two need root and Docker)
 
-.PHONY: bench bench-scale bench-compare
+.PHONY: swarmbench bench bench-scale bench-compare
+swarmbench:
+	$(BUILD) -o $(BIN)/ ./test/swarmbench
 bench: ## The Go benchmarks and the suite of swarmbench.
-	$(call LOCK_AND_MAKE,commands); \
+	$(call LOCK_AND_MAKE,commands swarmbench); \
 	$(GO) test -run='^$$' -bench=. -benchmem ./...; \
 	exec $(BIN)/swarmbench suite --swarmd $(BIN)/swarmd
 bench-scale: ## Plot the manager's CPU time and memory by the size of the swarm.
-	$(call LOCK_AND_MAKE,commands); \
+	$(call LOCK_AND_MAKE,commands swarmbench); \
 	exec $(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg $(BIN)/scale.svg $(BENCH_FLAGS)
 bench-compare: ## Compare with the latest release, and with Docker 28 or SKEP_ENGINE=DIR.
-	$(call LOCK_AND_MAKE,commands latest-release); \
+	$(call LOCK_AND_MAKE,commands swarmbench latest-release); \
 	$(if $(SKEP_ENGINE),$(SKEP_ENGINE)/dockerd --version,tools/get-engine 28 $(SKEP_CACHE)/engine28); \
 	PATH=$(abspath $(or $(SKEP_ENGINE),$(SKEP_CACHE)/engine28/bin)):$$PATH exec unshare --net sh -c 'ip link set lo up && exec "$$@"' sh \
 		$(BIN)/swarmbench compare --release $(SKEP_CACHE)/release-$(LATEST)/swarmd $(BENCH_FLAGS)

@@ -53,11 +53,11 @@ func floorOf(dir string) (folder string, floor int, listed bool) {
 
 // isTestSupport reports whether dir holds test support code, which has no floor.
 func isTestSupport(dir string) bool {
-	return strings.HasPrefix(dir, "internal/testing/") || strings.HasSuffix(dir, "test")
+	return strings.HasPrefix(dir, "internal/testing/") || strings.HasPrefix(dir, "test/") || strings.HasSuffix(dir, "test")
 }
 
 // Floors checks that every package is in a folder with a floor, and imports only its own folder and those on lower floors.
-// Tests, internal/testing and conformance suites such as storetest may import anything, but production code must not
+// Tests, test/, internal/testing and conformance suites such as storetest may import anything, but production code must not
 // import them.
 func Floors(t *Tree) []Violation {
 	var out []Violation

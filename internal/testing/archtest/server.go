@@ -10,7 +10,6 @@ const serverPackage = "rpc"
 
 // bareServers may create a gRPC server without rpc's interceptors.
 var bareServers = map[string]string{
-	"cmd/swarmbench":          "benchmarks a no-op server as a baseline",
 	"examples/csi-dir/driver": "is a CSI driver and serves no swarm API",
 }
 
