@@ -22,8 +22,9 @@ import (
 	"skep/store"
 )
 
-// CheckAlone returns the problems for which a plan would refuse a stack in any swarm. It writes the stack to a store
-// that has nothing but what the stack expects of a swarm, so the rules are those of a plan.
+// CheckAlone validates a stack without a swarm, and returns the problems for which every swarm would refuse the stack. It
+// deploys to an empty store with stand-ins for the external networks, secrets and configs, so the rules are the same as in
+// a plan.
 func CheckAlone(ctx context.Context, name string, parts []*skep.StackPart) ([]*skep.StackProblem, error) {
 	r, size := apply.NewRequest(&skep.StackOptions{Name: name}), limit.Meter{}
 	for _, part := range parts {

@@ -14,18 +14,23 @@ import (
 	"skep/internal/workload/depends"
 )
 
-// ServicesAtRisk names the services whose data the deploy of r has to save first, because their new image may convert it.
-// For an admin that is a third-party image, and for a deploy user any pulled one.
+// ServicesAtRisk returns the services whose data must be backed up before the deploy, because a new image may convert the
+// data. For example, a new Postgres image upgrades its files, and the old image then cannot read them.
+//
+// If the caller is an admin, only third-party images count. If the caller is a deploy user, every image from a registry
+// counts. The result is empty for a rollback, and if backups are off or suspended.
 func (p *Prediction) ServicesAtRisk(caller *access.Caller, r *apply.Request) (names []string) {
 	s, stack := p.Before, r.Options.Name
 	if r.Options.Rollback || p.After == nil || !backupsAreOn(p) || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
 		return nil
 	}
-	// The retry of a first deploy may correct an image that has never started, and then there is no volume to save.
+	// A stack that has never worked needs no backup: the retry of its first deploy may correct an image that has never
+	// started, and then there is no volume to save.
 	if !history.HasWorked(s, stack) {
 		return nil
 	}
-	// The deploy may be the one that repairs the storage, or the proxy in front of it.
+	// The services that provide the backup storage, and the proxy in front of that storage, are always exempt. Otherwise
+	// broken storage would block the deploy that repairs it.
 	exempt := infrastructure.Of(s, stack, depends.Of(s, stack))
 	reports := claims.NewIndex(s)
 	for _, spec := range r.Specs() {

@@ -19,8 +19,8 @@ import (
 	"skep/store"
 )
 
-// noteLastBackup says how old the last backup is, if a project with data gets a new image from a registry. It also decides
-// whether up saves that data first.
+// noteLastBackup adds a note with the age of the last backup, if a project with data gets a new image from a registry. It
+// also sets whether "swarmctl up" must back the data up first (RequiresBackup), or at least tries to (BacksUpByDefault).
 func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now time.Time) {
 	if r.Options.Rollback || p.After == nil || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
 		return
@@ -43,7 +43,7 @@ func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now 
 	if len(saved) == 0 {
 		return
 	}
-	p.Plan.BacksUpByDefault = p.Plan.RequiresBackup || triesBackup(caller, r, p, saved)
+	p.Plan.BacksUpByDefault = p.Plan.RequiresBackup || wantsOptionalBackup(caller, r, p, saved)
 	fact := "its last backup is from " + coverage.Age(slices.MinFunc(saved, coverage.BySavedAt), now) + " ago"
 	switch {
 	case slices.MaxFunc(saved, coverage.BySavedAt).SavedAt == nil:
@@ -65,8 +65,8 @@ func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now 
 	})
 }
 
-// isChanging reports whether a deploy or an unattended update of a stack is running. A new deploy may be the fix for that
-// one, so it requires no backup.
+// isChanging reports whether a deploy or an unattended update of a stack is running. A new deploy may be the fix for the
+// running change, so the new deploy requires no backup.
 func isChanging(s *store.Snapshot, stack string) bool {
 	if u := object.UpdateOf(s, stack); u != nil && u.Phase != skep.UnattendedUpdate_ENDED {
 		return true
@@ -74,10 +74,13 @@ func isChanging(s *store.Snapshot, stack string) bool {
 	return slices.ContainsFunc(object.FileDeploysOf(s, stack), func(d *skep.StackDeploy) bool { return d.Phase != skep.StackDeploy_ENDED })
 }
 
-// triesBackup reports whether up makes a backup that it does not require, as for an application whose data is in another
-// service. That needs an earlier backup, because the first one of a project can take hours. saved has the latest result for
-// each piece of its data.
-func triesBackup(caller *access.Caller, r *apply.Request, p *Prediction, saved []*skep.DataBackup) bool {
+// wantsOptionalBackup reports whether "swarmctl up" tries a backup that is not required. For example, a new WordPress
+// image may migrate data that belongs to the database service.
+//
+// The result is true if backups are on, the caller is not restricted, any service gets a new third-party image, and at
+// least one of the project's backup items has been saved before. The last condition exists because a project's first
+// backup can take hours. saved has the latest result for each item.
+func wantsOptionalBackup(caller *access.Caller, r *apply.Request, p *Prediction, saved []*skep.DataBackup) bool {
 	if caller.Restricted() || !backupsAreOn(p) {
 		return false
 	}

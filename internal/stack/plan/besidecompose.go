@@ -18,10 +18,10 @@ import (
 	"skep/store"
 )
 
-// This file refuses a service that would run beside its own project under Docker Compose.
+// This file refuses a service that would run at the same time as its own project's containers under Docker Compose.
 
-// CheckStart refuses a start or a restart, which gives existing services these specs, if Compose runs one of them
-// on the same data, or has run another image on it.
+// CheckStart returns an error if a start or a restart is unsafe: a Compose container writes to the data of one of the
+// services, or Compose has run another image on that data. specs are the specs that the existing services would get.
 func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) error {
 	if !slices.ContainsFunc(specs, hasData) {
 		return nil
@@ -63,7 +63,9 @@ func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) erro
 	return nil
 }
 
-// checkImageOfStart compares the image of a service with the records in the nodes' reports.
+// checkImageOfStart returns an error if a stopped service's image is no longer safe for its data. For example, the user
+// stopped the stack and ran a newer Postgres on the same volume under Compose. The nodes report which images have run on
+// which data, and imagechoice.CheckStart decides.
 func checkImageOfStart(s *store.Snapshot, serviceID string) error {
 	deployed, _ := s.Services.Get(serviceID)
 	if !state.StackStopped(deployed.GetSpec()) {
@@ -78,8 +80,8 @@ func checkImageOfStart(s *store.Snapshot, serviceID string) error {
 	return imagechoice.CheckStart(deployed, stoppedAt(s, deployed), uses)
 }
 
-// stoppedAt returns when the last task of a stopped service ended. Any write advances the service's own time, so that
-// counts only if no task is left.
+// stoppedAt returns when the last task of a stopped service ended. It falls back to the service's UpdatedAt only if no
+// task is left, because every write to the service advances UpdatedAt.
 func stoppedAt(s *store.Snapshot, svc *api.Service) time.Time {
 	var ends []time.Time
 	for t := range s.TasksOf(svc.Id) {
@@ -102,7 +104,7 @@ func (s *simulation) underCompose(svc *api.Service) (found []claims.ComposeFindi
 	for _, t := range tasks {
 		chosen := s.index().NodeFor(after, t)
 		for _, n := range s.index().NodesWithInventory(after) {
-			// Nothing ties a new service to the node that the simulation has chosen.
+			// The real scheduler may choose another node for a new service, so check every node that meets the constraints.
 			mayGoThere := !existed && model.MeetsConstraints(n, t.GetSpec().GetPlacement())
 			if n.GetId() != chosen.GetId() && !mayGoThere {
 				continue
@@ -149,8 +151,9 @@ func (s *simulation) secondWriter(f claims.ComposeFinding) volumeNote {
 	return volumeNote{text: text, refuses: s.index().Reports(f.Node), obstacle: composeObstacle{project: f.Project, node: node}}
 }
 
-// stoppedWriterNotes refuses the first deploy of a service whose container Compose has only stopped. A deployed service is
-// not refused, because that would hold up a repair and leave the container as dangerous as before.
+// stoppedWriterNotes refuses the first deploy of a service while a stopped Compose container has the same data: that
+// container could start at a reboot, as a second writer. A deployed service is not refused, because a refusal would block
+// a repair and leave the container as dangerous as before.
 func (s *simulation) stoppedWriterNotes(svc *api.Service) (notes []volumeNote) {
 	if _, existed := s.Before.Services.Get(svc.GetId()); existed {
 		return nil
@@ -169,8 +172,8 @@ func (s *simulation) stoppedWriterNotes(svc *api.Service) (notes []volumeNote) {
 	return notes
 }
 
-// duplicateNotes warns of the first deploy of a service without data that Compose still runs. It is no refusal, since
-// that is a move without a gap.
+// duplicateNotes warns at the first deploy of a service that has no data, if Compose still runs the service. This is no
+// refusal, because running both copies lets the user migrate from Compose without downtime.
 func (s *simulation) duplicateNotes(svc *api.Service) (notes []volumeNote) {
 	_, existed := s.Before.Services.Get(svc.GetId())
 	if existed || len(s.bridgeNotes(svc)) > 0 {
@@ -237,7 +240,8 @@ func (s *simulation) runsOnNetwork(n *api.Node, network *api.Network) bool {
 	return false
 }
 
-// wantedTasks returns the tasks that svc has after the deployment, oldest first. It leaves out those that had ended before.
+// wantedTasks returns the tasks that svc has after the deployment, oldest first, except tasks that had already ended
+// before the deployment.
 func (s *simulation) wantedTasks(svc *api.Service) []*api.Task {
 	return slices.DeleteFunc(slices.SortedFunc(s.Store.Read().TasksOf(svc.GetId()), model.ByCreation), func(t *api.Task) bool {
 		before, _ := s.Before.Tasks.Get(t.GetId())

@@ -32,7 +32,8 @@ type binding struct {
 	target  uint32
 	// onMesh is set if every node opens the port, and not only those with a task.
 	onMesh bool
-	// inEndpoint is set for the ports of a service's endpoint. The swarm itself keeps those from a port of the mesh.
+	// inEndpoint is set for a port in the service's EndpointSpec. The control API already rejects a conflict between two
+	// such ports if either is in the routing mesh.
 	inEndpoint bool
 }
 
@@ -61,7 +62,7 @@ func bindingsOf(spec *api.ServiceSpec) (bindings []binding) {
 
 func (b binding) onAllAddresses() bool { return !b.address.IsValid() }
 
-// isTakenBy reports whether a holder keeps b from being opened.
+// isTakenBy reports whether the socket or container described by holder prevents b from being opened.
 func (b binding) isTakenBy(holder *skep.PortHolder) bool {
 	if b.portNumber != (portNumber{holder.Port, holder.Protocol}) {
 		return false
@@ -82,7 +83,7 @@ func (b binding) heldBy(container string) *skep.PortHolder {
 	return &skep.PortHolder{Address: address.String(), Port: b.number, Protocol: b.protocol, Container: container}
 }
 
-// entryOn returns the entry of ports that opens b on one address.
+// entryOn returns the entry for a Compose file's "ports" list that opens b on one address.
 func (b binding) entryOn(address string) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s:%d:%d/%s", address, b.number, b.target, b.protocol), "/tcp")
 }

@@ -9,7 +9,8 @@ import (
 	"skep/store"
 )
 
-// bypassWarnings says which ports of a site svc publishes besides the proxy's route, unless old has done so. Either may be nil.
+// bypassWarnings warns of each port of svc that the proxy routes to and that is also published directly, unless the same
+// was true of old. Either service may be nil.
 func bypassWarnings(s *store.Snapshot, old, svc *api.Service) (warnings []string) {
 	known := publishedSitePorts(s, old)
 	for _, port := range publishedSitePorts(s, svc) {

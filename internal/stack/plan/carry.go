@@ -20,21 +20,23 @@ import (
 	"skep/store/collection"
 )
 
-// This file decides which new volumes of a project get the files of the anonymous ones that they replace. The node creates
-// such a volume before the deploy begins, and the scheduler then places the replica on that node.
+// This file decides the carries: which new volumes of a project get the files of the anonymous volumes that they replace.
+// For example, the user adds "db:/var/lib/mysql" to a service whose data is in an anonymous volume at that path. The node
+// creates the volume with those files before the deploy begins, and the scheduler then places the replica on that node.
 
-// endingVolume is the anonymous volume of a task that is replaced, or of a container of Docker Compose. It may also be
-// the image volume of a build or of a job.
+// endingVolume is a volume that the deploy takes out of use: the anonymous volume of a replaced task or of a Compose
+// container, or a provisional volume.
 type endingVolume struct {
 	name, target string
 	node         *api.Node
 	slot         uint64
-	// written is false if the node has seen no write. That is a guess, which never prevents a carry.
-	written bool
+	// hasWrites is false if the node has detected no write to the volume. The detection can be wrong, so the files are
+	// carried either way.
+	hasWrites bool
 	// Either task or the Compose project is set.
 	task    *api.Task
 	project string
-	// obstacle says why it is not carried over.
+	// obstacle says why the volume's files are not carried.
 	obstacle carryObstacle
 }
 
@@ -42,13 +44,14 @@ type carryObstacle int
 
 const (
 	noObstacle carryObstacle = iota
-	// staysAnonymous means that the service gets no lasting volume there.
+	// staysAnonymous means that the service gets no mount at that path, or another anonymous volume.
 	staysAnonymous
-	// hidesBuild means that the files may be those of an earlier build.
+	// hidesBuild means that the new build fills that path, and the files of an earlier build could hide the new files.
 	hidesBuild
-	// otherStorage means that the files of the project mount a folder there, or a volume with options.
+	// otherStorage means that the Compose files mount something other than a plain volume at that path, such as a folder
+	// or a volume with driver options.
 	otherStorage
-	// exists means that the new volume may have other data.
+	// exists means that the new volume exists already, and so may contain other data.
 	exists
 	// noReplica means that each replica has its volume already.
 	noReplica
@@ -56,16 +59,17 @@ const (
 	otherNode
 )
 
-// carry is a former volume with the one that gets its files.
+// carry is the transfer of an ending volume's files to a new volume.
 type carry struct {
 	endingVolume
 	request *skep.VolumeCarry
 	service *api.Service
-	// named is the mount in the request, if the files name the volume.
+	// named is the new volume's mount in the deploy request. It is nil unless the Compose files name the volume.
 	named *api.Mount
-	// mayFail is set if the user has accepted a loss at that path. It is still tried, because the name of a loss also
-	// stands for the volumes of other replicas and nodes.
-	mayFail bool
+	// lossAccepted is set if the user has accepted a loss at this path, so that a failed carry does not fail the deploy.
+	// The carry is still tried, because the user may have accepted the loss for another replica or node: all share one
+	// loss name.
+	lossAccepted bool
 }
 
 // lossName is the argument of --accept-loss with which a service starts without v.
@@ -94,7 +98,8 @@ func (v endingVolume) explain(spec *api.ServiceSpec) string {
 	}
 }
 
-// findCarries returns the volumes that are carried over, and notes them in the plan. It adds the others to d.uncarried.
+// findCarries returns the carries of the deployment, and notes them in the plan. It adds the ending volumes that cannot be
+// carried to d.uncarried. A rollback and a service whose volumes are renewed ("up -V") carry nothing.
 func (d *dryDeployment) findCarries() (carries []carry) {
 	changes := serviceChanges(d.Changes)
 	for _, declared := range d.Services {
@@ -119,9 +124,9 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 				continue
 			}
 			request := &skep.VolumeCarry{From: v.name, To: unnamed.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
-			mayFail := slices.Contains(d.Options.AcceptedLosses, v.lossName(written))
-			carries = append(carries, carry{endingVolume: v, request: request, service: written, named: named, mayFail: mayFail})
-			if mayFail {
+			lossAccepted := slices.Contains(d.Options.AcceptedLosses, v.lossName(written))
+			carries = append(carries, carry{endingVolume: v, request: request, service: written, named: named, lossAccepted: lossAccepted})
+			if lossAccepted {
 				continue
 			}
 			remark.Add(changes[name], remark.Remark{
@@ -133,16 +138,17 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 	return carries
 }
 
-// unusedComposeVolumeWarnings names the data of Compose that a service leaves for a volume that exists, as after a copy by hand.
+// unusedComposeVolumeWarnings warns that a service ignores its anonymous volume from Compose, because the new volume
+// exists already. This is no loss, because the user may have copied the files by hand.
 func unusedComposeVolumeWarnings(v endingVolume, m *api.Mount) []string {
-	if v.project == "" || v.obstacle != exists || !v.written {
+	if v.project == "" || v.obstacle != exists || !v.hasWrites {
 		return nil
 	}
 	return []string{fmt.Sprintf("it uses the existing volume %s at %.200s, and not the anonymous volume %s of Compose on %s; "+
 		"to use that instead, mount a volume with a new name there", unnamed.SourceInSlot(m, v.slot), v.target, v.name, state.NodeName(v.node))}
 }
 
-// endingVolumes returns the volumes that end with the deploy of a service.
+// endingVolumes returns the volumes that the deploy of a service takes out of use.
 func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 	found := s.endingProvisional(written)
 	old, isDeployed := s.Before.Services.Named(store.NameOf(written))
@@ -155,7 +161,7 @@ func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 	for _, t := range s.replacedTasks(old) {
 		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
 		for _, v := range volumes {
-			ending := endingVolume{name: v.Source, target: v.Target, node: v.Node, slot: t.Slot, written: !v.Unwritten, task: t}
+			ending := endingVolume{name: v.Source, target: v.Target, node: v.Node, slot: t.Slot, hasWrites: !v.Unwritten, task: t}
 			if v.Directory != "" && !slices.ContainsFunc(found, ending.isSame) { // without a directory, see unmeasuredText
 				found = append(found, ending)
 			}
@@ -164,21 +170,22 @@ func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 	return found
 }
 
-// obstacleTo says why svc cannot get the files of v in addition to the other carries.
+// obstacleTo returns why svc cannot get the files of v, or noObstacle. others are the carries decided so far.
 func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry) carryObstacle {
 	m := unnamed.MountAt(svc.Spec.Task, v.target)
 	if m == nil || unnamed.IsAnonymous(m) {
 		return staysAnonymous
 	}
 	to, options := unnamed.SourceInSlot(m, v.slot), m.GetVolumeOptions()
-	if imagevolume.IsBuilt(to) && !s.suitsBuild(v, svc) {
+	if imagevolume.IsBuilt(to) && !s.matchesBuild(v, svc) {
 		return hidesBuild
 	}
 	isPlain := options.GetDriverConfig() == nil && options.GetSubpath() == "" && !strings.Contains(to, "{{")
 	if m.Type != api.Mount_VOLUME || !isPlain {
 		return otherStorage
 	}
-	// An image volume without a claim may be that of an earlier attempt. The node knows whether it has other files.
+	// An image volume that exists without a claim may be left from a failed deploy, so it is no obstacle here. The node
+	// checks whether the volume contains other files.
 	if s.isClaimed(to) || !imagevolume.Is(store.NameOf(svc), m) && s.hasVolume(to) {
 		return exists
 	}
@@ -197,9 +204,10 @@ func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry
 	return noObstacle
 }
 
-// suitsBuild reports whether v has run with the image of svc, so that it hides no newer code. Compose may have kept it
-// from an older image, so it must also have something to keep.
-func (s *simulation) suitsBuild(v endingVolume, svc *api.Service) bool {
+// matchesBuild reports whether v was used with the image that svc gets, so that the files of v hide no newer code. A
+// volume from Compose must also have been written to, because Compose keeps anonymous volumes across images, and an
+// unwritten volume may only contain an older image's files.
+func (s *simulation) matchesBuild(v endingVolume, svc *api.Service) bool {
 	if v.task != nil {
 		return unnamed.SameImage(v.task.Spec, svc.Spec.Task)
 	}
@@ -208,15 +216,15 @@ func (s *simulation) suitsBuild(v endingVolume, svc *api.Service) bool {
 		if p.Project != v.project || !claims.HasKey(svc, p.Service) {
 			continue
 		}
-		return v.written && slices.ContainsFunc(shipped.GetDocuments(), func(d *skep.ShippedImage_Document) bool {
+		return v.hasWrites && slices.ContainsFunc(shipped.GetDocuments(), func(d *skep.ShippedImage_Document) bool {
 			return fmt.Sprintf("sha256:%x", sha256.Sum256(d.Content)) == p.GetBuild().GetImageId()
 		})
 	}
 	return false
 }
 
-// mayRunOn reports whether the replica of v goes to its node once that has its volume. A new single service goes to the
-// machine of its project instead.
+// mayRunOn reports whether the replica that gets the files of v can run on v.node. A replica normally follows its volume.
+// But a new single service is placed with the rest of its project, so the simulation must not have chosen another node.
 func (s *simulation) mayRunOn(v endingVolume, svc *api.Service) bool {
 	if !fit.Available(v.node) || !model.MeetsConstraints(v.node, svc.Spec.Task.GetPlacement()) {
 		return false

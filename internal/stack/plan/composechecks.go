@@ -16,8 +16,9 @@ import (
 	"skep/model/swarmname"
 )
 
-// Compose lets an unhealthy container serve, so a project can run for years with a wrong health check. This file warns
-// of that while Compose still runs it. It refuses nothing: the deploy may bring the cure, as with another image.
+// Compose lets an unhealthy container serve, so a project can run for years with a wrong health check. This file warns of
+// a failing check while Compose still runs the project. It refuses nothing, because the deploy may fix the check, for
+// example with a new image.
 
 // warnOfFailingChecks marks the new services whose health check fails under Compose.
 func (s *Planner) warnOfFailingChecks(ctx context.Context, r *apply.Request, p *Prediction) {
@@ -40,7 +41,7 @@ func (s *Planner) warnOfFailingChecks(ctx context.Context, r *apply.Request, p *
 			continue
 		}
 		asking.Go(func() {
-			// A node that does not answer must not hold up a deploy. Health reports it.
+			// A node that does not answer must not block a deploy. "swarmctl cluster health" reports such a node.
 			reports[i], _ = s.AskNode(ctx, m.Engine.GetId(), &skep.NodeTakeInventory{ChecksOfProject: r.Options.Name})
 		})
 	}
@@ -59,7 +60,7 @@ func testOf(spec *api.ServiceSpec) []string {
 	return spec.GetTask().GetContainer().GetHealthcheck().GetTest()
 }
 
-// keepsCheck is false once the files have changed or disabled the test.
+// keepsCheck reports whether spec still has the failing test, which the Compose files may have changed or disabled.
 func keepsCheck(spec *api.ServiceSpec, failing *skep.FailingComposeCheck) bool {
 	if len(testOf(spec)) == 0 {
 		return failing.FromImage

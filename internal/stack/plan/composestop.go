@@ -10,8 +10,8 @@ import (
 	"skep/store"
 )
 
-// This file reports the problems that end with "docker compose down". A user plans a move while Compose runs, so they
-// are expected, and must not hide the rest of the plan.
+// This file reports the problems that "docker compose down" resolves. A user plans the migration while Compose still runs
+// the project, so these problems are expected, and must not hide the rest of the plan.
 
 // composeObstacle is a Compose project that is in the way on a node.
 type composeObstacle struct {
@@ -38,8 +38,8 @@ func composeProblems(notes []composeNote) (problems []*skep.StackProblem) {
 	return problems
 }
 
-// composeMustStop returns skep.StackPlan.ComposeMustStop. It mentions a bridge only where no container shows that
-// Compose has the project.
+// composeMustStop returns the text of skep.StackPlan.ComposeMustStop, with one clause for each project and node. A clause
+// mentions leftover bridge networks only if no running or stopped container of the project is in the way on that node.
 func composeMustStop(notes []composeNote) string {
 	var clauses []string
 	for _, n := range notes {

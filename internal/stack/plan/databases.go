@@ -9,7 +9,8 @@ import (
 	"skep/internal/state"
 )
 
-// databaseWarnings says which database ports svc opens on all addresses, unless old has done so. Either may be nil.
+// databaseWarnings warns of each database port that svc publishes on all addresses, unless old published the port too.
+// Either service may be nil.
 func databaseWarnings(old, svc *api.Service) []string {
 	var warnings []string
 	seen := slices.Clone(old.GetSpec().GetEndpoint().GetPorts())

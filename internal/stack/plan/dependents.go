@@ -10,8 +10,8 @@ import (
 	"skep/internal/workload/depends"
 )
 
-// dueRestarts returns the services that keep their tasks in a prediction, but have "restart: true" for a dependency that
-// does not, or that is among remounts.
+// dueRestarts returns the services that the prediction leaves running, but that must restart because of "restart: true" in
+// depends_on: their dependency gets new tasks, or is listed in remounts (see dueRemounts).
 func dueRestarts(r *apply.Request, p *Prediction, remounts []string) []string {
 	if HasFaults(p.Plan) {
 		return nil

@@ -21,19 +21,21 @@ type dryDeployment struct {
 	*apply.Deployment
 	sim      *simulation
 	problems problems
-	// untilComposeStops holds the further problems that end with "docker compose down".
+	// untilComposeStops contains the problems that "docker compose down" resolves. They are not in the field problems.
 	untilComposeStops []composeNote
-	// needRoom is sorted. See skep.StackPlan.
+	// needRoom lists, sorted, the services whose tasks fit only once the undeclared services have been pruned. Pruning
+	// happens before the first stage with such a service.
 	needRoom []string
-	written  map[string]*api.Service
-	planned  map[string]*skep.StackService
+	// written contains each service as the dry run has stored it, by name.
+	written map[string]*api.Service
+	planned map[string]*skep.StackService
 	// writtenFiles is the result of findWrittenFiles.
 	writtenFiles map[volumeFile]bool
 	// routeLosses is the result of the function of that name.
 	routeLosses map[string][]loss
-	// secondCopies holds the losses that checkSecondCopies has found, by service.
+	// secondCopies contains the losses that checkSecondCopies has found, by service.
 	secondCopies map[string][]loss
-	// uncarried holds the volumes whose files their services do not get, by service. See findCarries.
+	// uncarried contains the ending volumes whose files are not carried, by service. See findCarries.
 	uncarried map[string][]endingVolume
 	// restricted means that the caller must not learn the names in other stacks.
 	restricted bool
@@ -55,7 +57,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	sim := d.sim
 	defer sim.Close()
 	d.restricted = access.From(ctx).Restricted()
-	if err := d.announce(s.Now()); err != nil {
+	if err := d.storeDeployRecord(s.Now()); err != nil {
 		return nil, err
 	}
 	if err := d.Prepare(ctx, d.problems.add); err != nil {
@@ -110,7 +112,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 				remark.AddWarnings(c, remark.Folder, d.missingPathWarnings(c.Name)...)
 				remark.AddWarnings(c, remark.UnnamedData, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
 				if old == nil {
-					remark.AddWarnings(c, remark.UnnamedData, sim.namesakeWarnings(d.written[c.Name], d.written)...)
+					remark.AddWarnings(c, remark.UnnamedData, sim.renamedServiceWarnings(d.written[c.Name], d.written)...)
 				}
 				sim.describe(c, old, d.written[c.Name], d.volumeRemarks(d.written[c.Name]))
 				if d.written[c.Name] != nil && !r.Options.Rollback {
@@ -150,7 +152,8 @@ func isChange(c *skep.StackChange) bool {
 		c.Action != skep.StackChange_COLLECT
 }
 
-// overlapNotes returns the note for services that are pruned last, one of which may have been renamed.
+// overlapNotes returns the note that a pruned service keeps running until the new services are deployed. That matters if
+// one of the new services is the same service under a new name.
 func (d *dryDeployment) overlapNotes() []string {
 	creates := func(c *skep.StackChange) bool {
 		return c.Kind == store.KindService.String() && c.Action == skep.StackChange_CREATE
@@ -231,7 +234,7 @@ func (d *dryDeployment) checkWaits(s *skep.StackService) error {
 	return d.checkDependencies(s)
 }
 
-// settle also lets the tasks of the pruned services stop.
+// settle runs the simulation until the tasks of the written and the pruned services have settled.
 func (d *dryDeployment) settle(ctx context.Context) error {
 	for _, id := range d.Removed {
 		d.sim.Follow(id, false)

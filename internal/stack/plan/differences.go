@@ -16,7 +16,9 @@ import (
 
 // This file says where a service behaves differently than under Compose.
 
-// addAddressWarnings says that the routing mesh hides the addresses of clients, where that can admit strangers.
+// addAddressWarnings warns if svc has a Traefik IP allow list, and any Traefik service in the swarm publishes a port
+// through the routing mesh. svc itself need not use the mesh. The mesh gives every client a private address, so an allow
+// list of private ranges then admits everyone.
 func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
 	if !hasAllowList(svc) {
 		return
@@ -49,8 +51,9 @@ func hasAllowList(svc *api.Service) bool {
 	return false
 }
 
-// addRestartWarnings says if a service restarts although its files may not have changed. old is nil for a new service.
-// It does not apply to a rollback, which follows neither tags nor defaults.
+// addRestartWarnings explains two restarts that need no edit of the Compose files: Skep supplies a default start period,
+// or the tag of a service with data now names another image. old is nil for a new service. The caller skips this check for
+// a rollback, which restores stored specs without resolving tags or applying defaults.
 func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	if old == nil {
 		return

@@ -117,7 +117,7 @@ func failureCause(status *api.UpdateStatus) string {
 	return "because a new task would not start in time"
 }
 
-// pullWarnings says whether working tasks of svc stop before their replacements are prepared.
+// pullWarnings warns if a live task of svc stops before the image of its replacement has been pulled.
 func (s *simulation) pullWarnings(svc *api.Service) []string {
 	for t := range s.Store.Read().TasksOf(svc.GetId()) {
 		if old, existed := s.Before.Tasks.Get(t.Id); existed && object.Live(old) && state.StopOf(t).Manner == state.Unprepared {
@@ -131,7 +131,8 @@ func (s *simulation) pullWarnings(svc *api.Service) []string {
 // overlapped reports whether the stopped task t kept running until its replacement ran.
 func overlapped(t *api.Task) bool { return state.Outgoing(t) && !state.StopsFirst(t) }
 
-// restartsFor counts the replaced tasks that the change to one section would replace by itself.
+// restartsFor counts the replaced tasks that would also be replaced if only one section of the spec, such as the
+// placement, had changed.
 func (s *simulation) restartsFor(changed specdiff.Section, old, written *api.Service, replaced []*api.Task) (n uint32) {
 	if changed == specdiff.SectionTask || model.Job(written.GetSpec()) {
 		return uint32(len(replaced))

@@ -17,25 +17,27 @@ import (
 	"skep/store"
 )
 
-// This file finds the data that a service would exchange for another volume or folder.
+// This file finds the data that a service would abandon by mounting another volume or folder in its place. For example,
+// the user renames the volume "db" to "data" in the Compose file, and the database would start empty.
 
-// exchange is the data of a claim that a service would no longer mount, and a place that it gets instead.
-type exchange struct {
+// mountChange pairs claimed data that a service would no longer mount with a volume or folder that it gets instead.
+type mountChange struct {
 	abandoned *skep.VolumeClaim
-	place     string
-	// prepared is set if the place may have the service's data.
-	prepared bool
-	// stale is set if the service has used the place before it used the abandoned data.
-	stale bool
-	// sameTarget is set if the place is mounted where the data was.
+	// newSource is the name of the new volume, or the path of the new folder.
+	newSource string
+	// mayHaveCopy is set if the user may have copied the service's data to newSource.
+	mayHaveCopy bool
+	// isOlder is set if the service used newSource before it used the abandoned data, and so would return to older data.
+	isOlder bool
+	// sameTarget is set if newSource is mounted at the path where the abandoned data was.
 	sameTarget bool
 }
 
-func (e exchange) placeName() string {
-	if e.stale {
-		return "the older data in " + claims.DataName(e.place)
+func (e mountChange) newSourceName() string {
+	if e.isOlder {
+		return "the older data in " + claims.DataName(e.newSource)
 	}
-	return claims.DataName(e.place)
+	return claims.DataName(e.newSource)
 }
 
 // dataOf returns the sources of the local data that svc, which may be nil, has in a slot.
@@ -47,8 +49,9 @@ func dataOf(svc *api.Service, slot uint64) []string {
 	return sources
 }
 
-// exchanges compares the mounts of written with those of old, or with all its claims if the service was removed.
-func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
+// mountChanges compares the mounts of the written service with the mounts of the old service. For a service that was
+// removed and is deployed again, old is nil, and the service's remaining claims take the place of the old mounts.
+func (d *dryDeployment) mountChanges(old, written *api.Service) []mountChange {
 	var claimed []*skep.VolumeClaim
 	for _, c := range d.sim.claimsBefore() {
 		if c.Service == store.NameOf(written) && claims.StateOf(c).Places() && !imagevolume.IsProvisional(c.Volume) {
@@ -56,109 +59,113 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 		}
 	}
 	mounts := object.MountsOf(written.GetSpec().GetTask())
-	var found []exchange
+	var found []mountChange
 	for _, c := range claimed {
 		before, after := dataOf(old, c.Slot), dataOf(written, c.Slot)
 		stillMounted := slices.Contains(after, c.Source) || object.MountsSource(mounts, c.Source)
 		if stillMounted || old != nil && !slices.Contains(before, c.Source) {
 			continue
 		}
-		if old != nil && unnamed.IsClaim(c) { // see exchangedVolumes
+		if old != nil && unnamed.IsClaim(c) { // see replacedVolumes
 			continue
 		}
-		for _, place := range d.newPlaces(old, written, c) {
-			usedBefore := slices.ContainsFunc(claimed, func(other *skep.VolumeClaim) bool { return other.Source == place })
-			if old == nil && usedBefore && !d.hadReplaced(c, place) {
+		for _, source := range d.newSources(old, written, c) {
+			usedBefore := slices.ContainsFunc(claimed, func(other *skep.VolumeClaim) bool { return other.Source == source })
+			if old == nil && usedBefore && !d.wasSuperseded(c, source) {
 				continue
 			}
 			next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
-			found = append(found, exchange{
-				abandoned: c, place: place, sameTarget: next.GetSource() == place,
-				stale: usedBefore, prepared: !usedBefore && d.mayHaveData(written, place, c),
+			found = append(found, mountChange{
+				abandoned: c, newSource: source, sameTarget: next.GetSource() == source,
+				isOlder: usedBefore, mayHaveCopy: !usedBefore && d.mayHaveData(written, source, c),
 			})
 		}
 	}
 	return found
 }
 
-// hadReplaced reports whether a service mounted the data of c, and no longer place, when it was removed.
-func (d *dryDeployment) hadReplaced(c *skep.VolumeClaim, place string) bool {
+// wasSuperseded reports whether the data of c had superseded the given source when the service was removed: the service's
+// last mounts included c.Source, but not that source.
+func (d *dryDeployment) wasSuperseded(c *skep.VolumeClaim, source string) bool {
 	var last []string
-	for _, source := range mounts.LastSources(d.sim.Before, c) {
-		last = append(last, unnamed.SourceInSlot(&api.Mount{Source: source}, c.Slot))
+	for _, mounted := range mounts.LastSources(d.sim.Before, c) {
+		last = append(last, unnamed.SourceInSlot(&api.Mount{Source: mounted}, c.Slot))
 	}
-	return slices.Contains(last, c.Source) && !slices.Contains(last, place)
+	return slices.Contains(last, c.Source) && !slices.Contains(last, source)
 }
 
-// newPlaces returns what could replace the data of c: the mount at its target if that is new, or else all new ones.
-func (d *dryDeployment) newPlaces(old, written *api.Service, c *skep.VolumeClaim) []string {
+// newSources returns the volumes and folders that could replace the data of c. That is the mount at the same target if
+// that mount is new, and otherwise all new mounts except image volumes.
+func (d *dryDeployment) newSources(old, written *api.Service, c *skep.VolumeClaim) []string {
 	deployed, mounts := object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(written.GetSpec().GetTask())
-	places := dataOf(written, c.Slot)
+	sources := dataOf(written, c.Slot)
 	for _, m := range mounts { // without a policy, a bind mount is no local data
-		if !m.Readonly && claims.KindOf(written, m) == claims.Folder && !slices.Contains(places, m.Source) {
-			places = append(places, m.Source)
+		if !m.Readonly && claims.KindOf(written, m) == claims.Folder && !slices.Contains(sources, m.Source) {
+			sources = append(sources, m.Source)
 		}
 	}
 	had := dataOf(old, c.Slot)
-	places = slices.DeleteFunc(places, func(place string) bool { return slices.Contains(had, place) || object.MountsSource(deployed, place) })
+	sources = slices.DeleteFunc(sources, func(source string) bool { return slices.Contains(had, source) || object.MountsSource(deployed, source) })
 	if old == nil {
-		return places
+		return sources
 	}
-	// An image volume replaces only what was mounted at its target, and exchangedVolumes reports that for a named volume.
+	// An image volume replaces only what was mounted at its own target. If a named volume was mounted there,
+	// replacedVolumes reports the loss.
 	next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
 	if imagevolume.Is(c.Service, next) && !path.IsAbs(c.Volume) && !compose.IsFolderVolume(d.Options.Name, c.Volume) {
 		return nil
 	}
 	var others []string
-	for _, place := range places {
-		claim := &skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: place}
+	for _, source := range sources {
+		claim := &skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: source}
 		if unnamed.Matches(claim, next) {
-			return []string{place}
+			return []string{source}
 		} else if !unnamed.IsClaim(claim) {
-			others = append(others, place)
+			others = append(others, source)
 		}
 	}
 	return others
 }
 
-// mayHaveData reports whether a user can have put the data of c in a place that is new to svc.
-func (d *dryDeployment) mayHaveData(svc *api.Service, place string, c *skep.VolumeClaim) bool {
-	if path.IsAbs(place) { // a project moves together with its folders; see emptiedFolders
+// mayHaveData reports whether the user can have put the data of c in a volume or folder that is new to svc.
+func (d *dryDeployment) mayHaveData(svc *api.Service, source string, c *skep.VolumeClaim) bool {
+	if path.IsAbs(source) { // a project moves together with its folders; see emptiedFolders
 		return path.IsAbs(c.Volume)
 	}
-	if compose.IsFolderVolume(d.Options.Name, place) {
+	if compose.IsFolderVolume(d.Options.Name, source) {
 		return false
 	}
-	return d.sim.hasVolume(place) || slices.ContainsFunc(object.MountsOf(svc.GetSpec().GetTask()), func(m *api.Mount) bool {
-		return m.Source == place && (isExternal(svc, m) || len(m.GetVolumeOptions().GetDriverConfig().GetOptions()) > 0)
+	return d.sim.hasVolume(source) || slices.ContainsFunc(object.MountsOf(svc.GetSpec().GetTask()), func(m *api.Mount) bool {
+		return m.Source == source && (isExternal(svc, m) || len(m.GetVolumeOptions().GetDriverConfig().GetOptions()) > 0)
 	})
 }
 
-// abandonedData returns a loss for the data that a service would exchange for a place that does not have it.
+// abandonedData returns a loss for each volume or folder that a service would give up for a source that cannot contain the
+// current data: a new or empty source, or one with older data.
 func (d *dryDeployment) abandonedData(declared *skep.StackService, old, written *api.Service) []loss {
 	var losses []loss
-	for _, e := range d.exchanges(old, written) {
+	for _, e := range d.mountChanges(old, written) {
 		c := e.abandoned
 		// While the service exists, emptiedFolders compares its folders.
-		emptyFolder := old == nil && slices.Contains(declared.EmptyFolders, e.place)
-		if e.prepared && !emptyFolder || slices.ContainsFunc(losses, func(l loss) bool { return l.name == c.Volume }) {
+		emptyFolder := old == nil && slices.Contains(declared.EmptyFolders, e.newSource)
+		if e.mayHaveCopy && !emptyFolder || slices.ContainsFunc(losses, func(l loss) bool { return l.name == c.Volume }) {
 			continue
 		}
 		losses = append(losses, loss{name: c.Volume, text: fmt.Sprintf("it would start with %s and abandon its data in %s on %s; %s",
-			e.placeName(), claims.DataName(c.Volume), c.Hostname, d.howToKeepData(e))})
+			e.newSourceName(), claims.DataName(c.Volume), c.Hostname, d.howToKeepData(e))})
 	}
 	return losses
 }
 
-func (d *dryDeployment) howToKeepData(e exchange) string {
+func (d *dryDeployment) howToKeepData(e mountChange) string {
 	c := e.abandoned
-	toImageVolume := unnamed.IsClaim(&skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: e.place})
-	toNamedVolume := !toImageVolume && !path.IsAbs(e.place) && !compose.IsFolderVolume(d.Options.Name, e.place)
+	toImageVolume := unnamed.IsClaim(&skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: e.newSource})
+	toNamedVolume := !toImageVolume && !path.IsAbs(e.newSource) && !compose.IsFolderVolume(d.Options.Name, e.newSource)
 	rename := "add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	switch {
-	case e.stale && path.IsAbs(e.place) && path.IsAbs(c.Volume):
+	case e.isOlder && path.IsAbs(e.newSource) && path.IsAbs(c.Volume):
 		return "if you have moved that folder back here, accepting this loses nothing; otherwise deploy the files that mount it"
-	case e.stale:
+	case e.isOlder:
 		return "the older data lacks what was written since the service left it, even if that was by a rollback: " +
 			"to keep the current data, deploy the files that mount it"
 	case path.IsAbs(c.Volume):
@@ -173,25 +180,27 @@ func (d *dryDeployment) howToKeepData(e exchange) string {
 	return "to keep it, mount that volume again"
 }
 
-// exchangeWarnings names the data that a service leaves for a place that may have a copy, or in a rollback.
-func (d *dryDeployment) exchangeWarnings(declared *skep.StackService, old, written *api.Service) []string {
+// mountChangeWarnings warns of the mount changes that are no losses: the new source may contain a copy of the data, or a
+// rollback returns to older data.
+func (d *dryDeployment) mountChangeWarnings(declared *skep.StackService, old, written *api.Service) []string {
 	var warnings []string
-	for _, e := range d.exchanges(old, written) {
-		if e.stale && d.Options.Rollback {
+	for _, e := range d.mountChanges(old, written) {
+		if e.isOlder && d.Options.Rollback {
 			warnings = append(warnings, fmt.Sprintf("it returns to %s; what it has written since stays in %s on %s",
-				e.placeName(), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))
+				e.newSourceName(), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))
 		}
-		if e.prepared && !slices.Contains(declared.EmptyFolders, e.place) {
+		if e.mayHaveCopy && !slices.Contains(declared.EmptyFolders, e.newSource) {
 			warnings = append(warnings, fmt.Sprintf("it uses what is in %s instead of its data in %s on %s",
-				claims.DataName(e.place), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))
+				claims.DataName(e.newSource), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))
 		}
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
 }
 
-// abandonedInnerFolders returns a loss if a service would mount a folder without the volume of a folder inside it.
-// Under Compose, that data would stay in its place when the inner mount is removed from the files.
+// abandonedInnerFolders returns a loss for each nested folder volume that a service would no longer mount. For example,
+// ./app and ./app/uploads are two volumes, and the user removes the second mount. Under Compose the uploads would still be
+// visible through ./app, but here they would disappear.
 func (d *dryDeployment) abandonedInnerFolders(old, written *api.Service) []loss {
 	stack, mounts := d.Options.Name, object.MountsOf(written.GetSpec().GetTask())
 	deployed := object.MountsOf(old.GetSpec().GetTask())
@@ -202,7 +211,7 @@ func (d *dryDeployment) abandonedInnerFolders(old, written *api.Service) []loss 
 			continue
 		}
 		if object.MountsSource(deployed, mounts[outer].Source) && !object.MountsSource(deployed, c.Volume) {
-			continue // an earlier deploy has left it
+			continue // an earlier deploy has already removed the inner mount
 		}
 		uses := func(other *api.Service) bool {
 			return object.MountsSource(object.MountsOf(other.GetSpec().GetTask()), c.Volume)
@@ -229,7 +238,7 @@ func (d *dryDeployment) noteFolders(created []*skep.VolumeClaim) {
 		old, _ := d.sim.Before.Services.Named(name)
 		if written := d.written[name]; written != nil {
 			remark.AddWarnings(changes[name], remark.Folder, slices.Concat(
-				d.exchangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created),
+				d.mountChangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created),
 				hiddenImageFiles(declared, written))...)
 		}
 	}

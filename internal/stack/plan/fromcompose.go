@@ -23,7 +23,9 @@ import (
 
 // This file protects the folders and anonymous volumes in which a project has kept its data under Docker Compose.
 
-// composeFolderNotes compares the mounts that are new to svc with the folders that the nodes report.
+// composeFolderNotes refuses a service that would get a new, empty folder volume although a node has data in the project's
+// folder from Compose. For example, Compose kept a database in ./data on the server, and the user now deploys from a
+// laptop. If the folder matches but its Compose project has another name, the note is only a warning.
 func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 	if !state.FromCompose(svc.GetSpec()) {
 		return nil
@@ -73,7 +75,7 @@ func (s *simulation) composeVolumes(written *api.Service) (found []endingVolume)
 			}
 			replicas[f.Target]++
 			found = append(found, endingVolume{
-				name: filepath.Base(filepath.Dir(f.Path)), target: f.Target, node: n, slot: replicas[f.Target], written: !f.Unwritten,
+				name: filepath.Base(filepath.Dir(f.Path)), target: f.Target, node: n, slot: replicas[f.Target], hasWrites: !f.Unwritten,
 				project: f.Project,
 			})
 		}
@@ -81,11 +83,12 @@ func (s *simulation) composeVolumes(written *api.Service) (found []endingVolume)
 	return found
 }
 
-// lostComposeVolumes returns a loss for each anonymous volume with data that a new service has had under Docker Compose,
-// and does not get.
+// lostComposeVolumes returns a loss for each anonymous volume from Compose that was written to, and whose files a new
+// service does not get. If the reason is that the new volume exists already, there is no loss: unusedComposeVolumeWarnings
+// warns instead.
 func (d *dryDeployment) lostComposeVolumes(written *api.Service) (losses []loss) {
 	for _, v := range d.uncarried[store.NameOf(written)] {
-		if v.project == "" || !v.written || v.obstacle == exists {
+		if v.project == "" || !v.hasWrites || v.obstacle == exists {
 			continue
 		}
 		text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s, because %s",
@@ -127,7 +130,8 @@ func howToKeep(stack string, f *skep.ComposeFolder, n *api.Node) string {
 		escape.Argument(f.ProjectPath), f.Project, howToUseFolder(stack, n), gone)
 }
 
-// howToUseFolder returns the step that gives a project a folder that it has on n.
+// howToUseFolder returns advice on how to make the project use its existing folder on n. On a manager, the user deploys
+// once from that folder. On a worker, the user mounts the absolute path and adds a constraint.
 func howToUseFolder(stack string, n *api.Node) string {
 	if pair.Role(n) != api.NodeRole_MANAGER {
 		return "mount the folder by its absolute path and add the constraint node.hostname==" + n.GetDescription().GetHostname()

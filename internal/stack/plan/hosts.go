@@ -17,8 +17,9 @@ import (
 	"skep/store"
 )
 
-// takenHosts returns, by service name, the hosts that the deployment begins to share with another stack. Two stacks with
-// equal hosts may be blue and green, and only get the warning of a routing mistake.
+// takenHosts returns, by service name, a loss for each HTTP host name that the deployment begins to share with another
+// stack. Two stacks with identical sets of host names may be a blue-green pair, so they only get the warning of
+// warnOfRouting.
 func takenHosts(caller *access.Caller, p *Prediction) map[string][]loss {
 	type overlap struct{ host, rival string }
 	overlapOf := func(m site.Mistake) overlap { return overlap{strings.ToLower(m.SharedHost), ownerOf(m.Other)} }
@@ -47,7 +48,7 @@ func takenHosts(caller *access.Caller, p *Prediction) map[string][]loss {
 	return losses
 }
 
-// sharedHosts returns the conflicts over hosts between a stack and the services outside it.
+// sharedHosts returns the conflicts over HTTP host names between a stack and all other services.
 func sharedHosts(s *store.Snapshot, stack string) (shared []site.Mistake) {
 	for _, m := range site.Mistakes(s, func(store.Object) bool { return true }, nil) {
 		overHost := m.SharedHost != "" && m.Effect == site.Misrouted

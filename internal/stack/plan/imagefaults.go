@@ -13,8 +13,8 @@ import (
 	"skep/store"
 )
 
-// warnOfImageFaults names the nodes on which a changed service is missed because they cannot pull its shipped image.
-// A service that runs well elsewhere gets no warning.
+// warnOfImageFaults warns of each node that could run a changed service, but cannot pull the service's shipped image. It
+// warns only if that matters: the service is global, has unplaced tasks, runs on that node, or --node names that node.
 func warnOfImageFaults(r *apply.Request, p *Prediction) {
 	for _, c := range p.Plan.Changes {
 		service := p.services[c.Name]

@@ -17,7 +17,8 @@ import (
 const suppliedDNSRRNote = "no node has IPVS, so new services get endpoint_mode: dnsrr and host ports; " +
 	"as under Compose, a service's name leads straight to its containers, and a port is open only on the machine that runs it"
 
-// noteSuppliedDNSRR explains the endpoint mode in the deploy that creates such services.
+// noteSuppliedDNSRR adds a note if the deploy creates a service for which Skep has chosen endpoint_mode: dnsrr, because no
+// node has IPVS.
 func noteSuppliedDNSRR(r *apply.Request, p *Prediction) {
 	isNewlySupplied := func(spec *api.ServiceSpec) bool {
 		_, deployed := p.Before.Services.Named(spec.GetAnnotations().GetName())
@@ -28,8 +29,8 @@ func noteSuppliedDNSRR(r *apply.Request, p *Prediction) {
 	}
 }
 
-// warnOfMissingIPVS names the tasks of the stack that will be cut off, with one warning for each node. Every deploy
-// repeats it, because the project does not work.
+// warnOfMissingIPVS warns of the stack's tasks that will not reach virtual IPs because their node lacks IPVS, with one
+// warning for each node. Every deploy repeats the warning, because the project does not work.
 func warnOfMissingIPVS(caller *access.Caller, r *apply.Request, p *Prediction) {
 	if p.After == nil {
 		return

@@ -18,15 +18,15 @@ import (
 
 // This file decides which completed jobs have to run again, such as a migration whose spec is the same in each release.
 
-// jobReview looks at a prediction in which no job runs again.
+// jobReview decides which jobs must run again. Its input is a first prediction, made without any reruns.
 type jobReview struct {
 	*Prediction
 	stack    string
 	declared map[string]*skep.StackService
 	changes  map[string]*skep.StackChange
-	// awaiting holds the names of the services that wait for each job to complete.
+	// awaiting maps each job to the services that wait for the job to complete.
 	awaiting map[string][]string
-	// due holds the reason why each job has to run again.
+	// due maps each job that has to run again to the reason.
 	due map[string]string
 }
 
@@ -47,7 +47,8 @@ func dueJobs(r *apply.Request, p *Prediction) map[string]string {
 			}
 		}
 	}
-	// A job that runs again is a reason for those that it awaits, which are in earlier stages.
+	// If a job runs again, so do the jobs that it waits for. Those jobs are in earlier stages, so visit the last stage
+	// first.
 	lastFirst := slices.SortedStableFunc(slices.Values(r.Services), func(a, b *skep.StackService) int { return int(b.Stage) - int(a.Stage) })
 	for _, s := range lastFirst {
 		if reason := j.reason(s); reason != "" {
@@ -76,13 +77,15 @@ func (j jobReview) reason(job *skep.StackService) string {
 			return other + " awaits it and gets new tasks"
 		}
 	}
-	if j.owesRun(name, completedAt) {
+	if j.hasPendingRerun(name, completedAt) {
 		return "the last deploy ended before it had run"
 	}
 	return ""
 }
 
-// skippedRun returns when a job last completed, if the prediction lets that run stand for a new one.
+// skippedRun returns when a job last succeeded, and whether the predicted deploy would skip the job because of that
+// success. An unchanged job is skipped unless it is running. A changed job is skipped if it has succeeded with the new
+// spec.
 func (j jobReview) skippedRun(name string) (completedAt time.Time, skipped bool) {
 	old, exists := j.Before.Services.Named(name)
 	if !exists || j.services[name] == nil {
@@ -118,7 +121,8 @@ func replacesTasks(c *skep.StackChange) bool {
 	return changesTask || len(c.GetReplaced()) > 0
 }
 
-// newVolume returns a volume or writable folder that is new to a service or to one that it depends on, or "".
+// newVolume returns a volume or writable folder that is new to a service or to any of its direct or indirect dependencies,
+// or "".
 func (j jobReview) newVolume(name string, visited map[string]bool) string {
 	if visited[name] || j.services[name] == nil {
 		return ""
@@ -128,7 +132,7 @@ func (j jobReview) newVolume(name string, visited map[string]bool) string {
 	for _, m := range object.MountsOf(j.services[name].Spec.GetTask()) {
 		holdsData := isNamedVolume(m) || !m.Readonly && claims.KindOf(nil, m) == claims.Folder
 		mounted := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source)
-		if holdsData && !imagevolume.IsDisposable(m.Source) && (!mounted || j.startsAfresh(name, m.Source)) {
+		if holdsData && !imagevolume.IsDisposable(m.Source) && (!mounted || j.getsFirstClaim(name, m.Source)) {
 			return m.Source
 		}
 	}
@@ -140,16 +144,18 @@ func (j jobReview) newVolume(name string, visited map[string]bool) string {
 	return ""
 }
 
-// startsAfresh reports whether new tasks of a service are the first to claim a volume, as after its removal.
-func (j jobReview) startsAfresh(service, volume string) bool {
+// getsFirstClaim reports whether a service starts new tasks, and a volume that had no current claim gets one. The volume
+// is then new although the mount is unchanged, for example because the user has deleted the volume.
+func (j jobReview) getsFirstClaim(service, volume string) bool {
 	places := func(c *skep.VolumeClaim) bool { return c.Volume == volume && claims.StateOf(c).Places() }
 	return j.changes[service].GetStarted() > 0 &&
 		!slices.ContainsFunc(claims.List(j.Before), places) && slices.ContainsFunc(claims.List(j.After), places)
 }
 
-// owesRun reports whether the last deploy meant to run a job again, and no run has completed since. Its reason may
-// be gone, because that deploy has written the service with the new volume.
-func (j jobReview) owesRun(name string, completedAt time.Time) bool {
+// hasPendingRerun reports whether the last deploy planned to run a job again, and no run has completed since. The original
+// reason may no longer be visible: for example, that deploy added a volume to the database and then failed, so the volume
+// is not new any more.
+func (j jobReview) hasPendingRerun(name string, completedAt time.Time) bool {
 	deploys := object.FileDeploysOf(j.Before, j.stack)
 	if len(deploys) == 0 {
 		return false

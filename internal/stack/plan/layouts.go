@@ -16,10 +16,11 @@ import (
 	"skep/internal/volumes/unnamed"
 )
 
-// This file is about what the volumes of a project's folders start with. The leader creates them before their tasks,
-// which then go to the nodes that have them.
+// This file creates new folder volumes with their layout: the owner, mode and empty subdirectories that the folder has in
+// the project. The leader has a node create each volume before the tasks exist, and the scheduler then places the tasks on
+// that node.
 
-// newFolders returns the claims to the volumes that have a layout and exist nowhere yet.
+// newFolders returns the simulated claims to the folder volumes that have a layout and exist on no node yet.
 func (d *dryDeployment) newFolders() []*skep.VolumeClaim {
 	if !slices.ContainsFunc(d.Services, func(s *skep.StackService) bool { return len(s.FolderLayouts) > 0 }) {
 		return nil
@@ -34,7 +35,8 @@ func withoutLayout(volume, node string) string {
 	return fmt.Sprintf("volume %s on %s starts without the owner, mode and empty folders that its folder has", volume, node)
 }
 
-// layoutWarnings names the new volumes of a service that no swarmd can create.
+// layoutWarnings warns of a service's new folder volumes that start without their layout, because their node has no paired
+// swarmd to create them.
 func (d *dryDeployment) layoutWarnings(service string, created []*skep.VolumeClaim) []string {
 	after := d.sim.Store.Read()
 	var warnings []string
@@ -81,7 +83,8 @@ func (s *Planner) CreateFolders(ctx context.Context, r *apply.Request, p *Predic
 	return warnings
 }
 
-// hiddenImageFiles names the volumes of folders that keep the files of the image which the deployment replaces.
+// hiddenImageFiles warns of each folder volume that Docker filled from an earlier image. The volume keeps those files, and
+// so hides the files of the new image.
 func hiddenImageFiles(declared *skep.StackService, written *api.Service) []string {
 	var warnings []string
 	for _, target := range declared.GetMountFacts().GetSeededFolders() {

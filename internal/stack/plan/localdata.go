@@ -30,7 +30,7 @@ func compareClaims(before, after *store.Snapshot) *claimChanges {
 	return changes
 }
 
-// dataWarnings says whether new tasks of svc start without their data or beside their predecessors.
+// dataWarnings warns if new tasks of svc start without their data, or run at the same time as the tasks that they replace.
 func (s *simulation) dataWarnings(svc *api.Service) []string {
 	after := s.Store.Read()
 	if s.claims == nil {
@@ -45,8 +45,9 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 		if warning := s.overlap(after, svc, t); warning != "" {
 			warnings = append(warnings, warning)
 		}
-		warnings = append(warnings, s.emptyStarts(after, svc, t)...)
-		// A job that runs away from its data again leaves no new record.
+		warnings = append(warnings, s.unexpectedVolumeWarnings(after, svc, t)...)
+		// Also look up where the task's data is. leftBehind has only new records, and a job that runs on a node without
+		// its data for a second time creates no new record.
 		for _, home := range append(s.claims.before.Homes(after, t), s.claims.after.Homes(after, t)...) {
 			switch {
 			case home.State.Contradicted():
@@ -65,7 +66,8 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 	return slices.Compact(warnings)
 }
 
-// overlap says whether the new task t runs beside its predecessor, if they share data or are the only replica.
+// overlap returns a warning if the new task t runs at the same time as its predecessor, and the two share data or the
+// service has only one replica. Otherwise it returns "".
 func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Task) string {
 	for old := range s.Before.TasksInSlot(svc.GetId(), t.Slot) {
 		if t.Slot == 0 || !object.Live(old) || old.GetStatus().GetState() != api.TaskState_RUNNING {
@@ -93,8 +95,8 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 	return ""
 }
 
-// overlapIsRoutine reports whether a project's service is start-first by default, as its first deploy has said, or was
-// start-first before this deploy.
+// overlapIsRoutine reports whether the user already knows that a project's service is start-first, and needs no warning.
+// Either Skep chose that order, which the first deploy reported, or the service was start-first before this deploy.
 func (s *simulation) overlapIsRoutine(svc *api.Service) bool {
 	if state.DefaultOrderOf(svc.GetSpec()) == state.OrderAutomatic {
 		return true

@@ -14,7 +14,9 @@ import (
 	"skep/store"
 )
 
-// loss is something that a service has now, and that the deployment would take away.
+// loss is harm that a valid deployment would do, and that the user can accept with --accept-loss. Most losses are data or
+// settings that a service would no longer have. Others are a second writer on the same data, a port that enters the
+// routing mesh, or visitors taken from another stack.
 type loss struct {
 	// name is the argument of --accept-loss. It must be specific, so that it does not accept a later loss.
 	name string
@@ -37,7 +39,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.lostComposeVolumes(written),
 		d.sim.lostOutsideVolumes(old, written),
 		d.lostUnseenFolders(old, written),
-		d.sim.exchangedVolumes(old, written),
+		d.sim.replacedVolumes(old, written),
 		d.sim.displacedData(old, written),
 		d.leftImageVolumes(old, written),
 		d.lostFolders(declared, old, written),
@@ -51,7 +53,8 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 	)
 }
 
-// lostHostSettings reports the settings that the client has dropped, although the files may still have them.
+// lostHostSettings returns a loss if the deployed service has privileged host settings, such as devices, and the request
+// may omit settings that the Compose files still contain. An old swarmctl omits them, and so can --ignore-unsupported.
 func lostHostSettings(declared *skep.StackService, old *api.Service) []loss {
 	if declared.HostSettingsComplete || !state.HasPrivilegedSettings(old.GetSpec().GetTask()) {
 		return nil
@@ -68,8 +71,10 @@ func lostHostSettings(declared *skep.StackService, old *api.Service) []loss {
 		"; to keep that, deploy the project with a current swarmctl, and without --ignore-unsupported"}}
 }
 
-// reviewLosses returns the losses that refuse the deployment, and adds the others to the warnings of their services.
-// A rollback or an undo has none, and only warns.
+// reviewLosses returns the losses that refuse the deployment: a project's losses that the user has not accepted. Accepted
+// losses, and all losses of a stack file, become warnings.
+//
+// For a rollback or an undo, the checks of lossesOf do not run at all. The only warnings then come from hiddenByRollback.
 func (d *dryDeployment) reviewLosses() []*skep.StackLoss {
 	changes := serviceChanges(d.Changes)
 	if d.Options.Rollback {
@@ -107,7 +112,8 @@ func serviceChanges(changes []*skep.StackChange) map[string]*skep.StackChange {
 	return byName
 }
 
-// refusal returns the error for a client that deploys despite the losses of its plan, or does not know that field.
+// refusal returns the error for a client that deploys despite the losses of its plan, or is too old to read
+// StackPlan.Losses.
 func refusal(losses []*skep.StackLoss) error {
 	first := losses[0]
 	return model.Errorf(model.Invalid, "service %.80s: %s; to deploy anyway, add --accept-loss %s, which needs a swarmctl later than 0.4",

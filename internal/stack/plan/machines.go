@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-// maxNamedServices limits the services that the note about a project's machines names for each.
+// maxNamedServices limits how many services the note about a project's machines names for each machine.
 const maxNamedServices = 3
 
 // describeMachines says where a project will run, if the swarm has a choice.

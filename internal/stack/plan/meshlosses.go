@@ -11,10 +11,11 @@ import (
 	"skep/internal/stack/apply"
 )
 
-// lostHostPorts reports the ports that would enter the routing mesh, although the files do not name that mode. old may be nil.
+// lostHostPorts returns a loss if ports would enter the routing mesh, although the Compose files do not say "mode:
+// ingress". old may be nil.
 func lostHostPorts(declared *skep.StackService, old, written *api.Service) []loss {
 	wasInMesh := apply.PortsByID(api.PortConfig_INGRESS, old.GetSpec())
-	added := slices.DeleteFunc(unnamedMeshPorts(declared, written.GetSpec()), func(p *api.PortConfig) bool {
+	added := slices.DeleteFunc(implicitMeshPorts(declared, written.GetSpec()), func(p *api.PortConfig) bool {
 		return wasInMesh[apply.IDOf(p)] != nil
 	})
 	if len(added) == 0 {
@@ -30,8 +31,9 @@ func lostHostPorts(declared *skep.StackService, old, written *api.Service) []los
 		namePortEntries(added), apply.MeshCause(declared.Spec), alternative)}}
 }
 
-// unnamedMeshPorts returns the ports that are in the routing mesh only because of the replicas or the order in the files.
-func unnamedMeshPorts(declared *skep.StackService, written *api.ServiceSpec) []*api.PortConfig {
+// implicitMeshPorts returns the ports that have no mode in the Compose files, and that are in the routing mesh because
+// the service is global, has several replicas, or has the update order start-first.
+func implicitMeshPorts(declared *skep.StackService, written *api.ServiceSpec) []*api.PortConfig {
 	if apply.MeshCause(declared.Spec) == "" {
 		return nil
 	}

@@ -21,11 +21,14 @@ import (
 	"skep/store"
 )
 
-// This file reports the missing folders of a project, and has the nodes create those that have no obstacle.
+// This file handles the sources of a project's bind mounts that do not exist. The nodes create such a folder, as Compose
+// would, unless package apply has set MissingFolder.Obstacle: a reason why an empty folder may be wrong. For example, if a
+// disk is not mounted, a database would start empty in the new folder.
 
 const createTimeout = 10 * time.Second
 
-// refusesFor reports whether a missing folder refuses the deployment. Otherwise it is created, or gets a warning.
+// refusesFor reports whether a missing folder refuses the deployment. A folder without an obstacle is created instead. A
+// folder with an obstacle does not refuse if the deploy starts no task that needs it, or if a dependency may create it.
 func (d *dryDeployment) refusesFor(f apply.MissingFolder) bool {
 	written := d.written[f.Service]
 	if f.Obstacle == "" || written == nil {
@@ -64,7 +67,8 @@ func (d *dryDeployment) dependencyMayCreate(f apply.MissingFolder) bool {
 	return false
 }
 
-// checkMissingFolders adds a problem for each folder that refuses the deployment. The last one has the commands for all.
+// checkMissingFolders adds a problem for each folder that refuses the deployment. The last problem includes the mkdir
+// commands for all folders.
 func (d *dryDeployment) checkMissingFolders() {
 	var last *skep.StackProblem
 	for _, f := range d.MissingFolders {
@@ -146,8 +150,8 @@ func (d *dryDeployment) isRefusedFor(service string, m *api.Mount) bool {
 	})
 }
 
-// CreateMissingFolders has the nodes create the folders that a plan has announced. Nothing may refuse the deploy
-// afterwards. A repetition does no harm.
+// CreateMissingFolders has the nodes create the missing folders that have no obstacle. Call it only after every check has
+// passed, so that a refused deploy leaves no empty folders. It is idempotent.
 func (s *Planner) CreateMissingFolders(ctx context.Context, r *apply.Request) error {
 	folders := slices.DeleteFunc(slices.Clone(r.MissingFolders), func(f apply.MissingFolder) bool { return f.Obstacle != "" })
 	if len(folders) == 0 || s.Ask == nil {

@@ -16,7 +16,9 @@ import (
 
 // This file protects a writable folder that was moved away from its path, as by "mv shop shop.old" and a new clone at "shop".
 
-// leftInMovedFolders returns a loss for each mount whose path lacks files of the folder that the service has had there.
+// leftInMovedFolders returns a loss for each writable mount whose folder was moved away, if the folder now at that path
+// lacks some of the files. For example, the uploads are still in shop.old/uploads, and a new task would mount the empty
+// shop/uploads.
 func (d *dryDeployment) leftInMovedFolders(declared *skep.StackService, old, written *api.Service) (losses []loss) {
 	moved := slices.Concat(declared.MovedFolders, object.MovedUnder(d.sim.Before, old, declared.MountFacts))
 	for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
@@ -33,8 +35,12 @@ func (d *dryDeployment) leftInMovedFolders(declared *skep.StackService, old, wri
 	return losses
 }
 
-// dueRemounts returns the services of a project that keep their tasks in a prediction, although those have a folder that
-// was moved away. They would go on reading it, or writing what the next restart leaves behind.
+// dueRemounts returns the services of a project that must restart although the prediction keeps their tasks, because a
+// mounted folder was moved or deleted. A running task keeps the old folder: it would read outdated files, and its writes
+// would disappear at the next restart.
+//
+// A service is not restarted if any of its writable folders was deleted, even if another folder was moved. Its task may
+// have the last copy of the data in an open file. A deleted read-only folder does cause a restart.
 func dueRemounts(r *apply.Request, p *Prediction) (names []string) {
 	if r.Options.Rollback || HasFaults(p.Plan) {
 		return nil
@@ -47,7 +53,7 @@ func dueRemounts(r *apply.Request, p *Prediction) (names []string) {
 		}
 		old, _ := p.Before.Services.Named(name)
 		moved := object.MovedUnder(p.Before, old, declared.MountFacts)
-		mayHaveLastCopy := len(deletedData(old, moved)) > 0 // in a file that it has open
+		mayHaveLastCopy := len(deletedData(old, moved)) > 0
 		if len(moved) > 0 && !mayHaveLastCopy {
 			names = append(names, name)
 		}
@@ -55,7 +61,7 @@ func dueRemounts(r *apply.Request, p *Prediction) (names []string) {
 	return names
 }
 
-// deletedData returns those of the folders of svc that were deleted, and to which it writes.
+// deletedData returns the paths of the writable folders of svc that were deleted.
 func deletedData(svc *api.Service, moved []*skep.MovedFolder) (paths []string) {
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		wasDeleted := slices.ContainsFunc(moved, func(f *skep.MovedFolder) bool { return f.Path == m.Source && f.Former == "" })

@@ -37,8 +37,9 @@ func changesShipping(old, spec *api.ServiceSpec) bool {
 	return state.UsesShippedImage(old.GetTask()) != state.UsesShippedImage(spec.GetTask())
 }
 
-// otherProject returns a warning for one of the declared services if the stack seems to belong to another project:
-// at least half of its services have images that the files lack, and the files bring others.
+// otherProject returns a warning, and the declared service to attach it to, if the deployed stack seems to be another
+// project with the same name. That is so if at least half of the deployed services have images that the Compose files
+// lack, and the Compose files have an image that is not deployed.
 func otherProject(r *apply.Request, before *store.Snapshot) (service, warning string) {
 	deployed := slices.DeleteFunc(object.ServicesOf(before, r.Options.Name), func(v *api.Service) bool {
 		return slices.Contains(r.Options.InactiveServices, store.NameOf(v))
@@ -47,7 +48,8 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 	anyRenamed := false
 	for _, spec := range r.Specs() {
 		wanted[repositoryOf(spec)] = true
-		// Shipping an image gives it another name, so the two names of such a service say nothing.
+		// Shipping an image changes its repository. If a service starts or stops using a shipped image, treat its old and
+		// new repositories as the same.
 		if old, exists := before.Services.Named(spec.Annotations.Name); exists && changesShipping(old.Spec, spec) {
 			wanted[repositoryOf(old.Spec)] = true
 			running[repositoryOf(spec)] = true
@@ -117,8 +119,10 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	})
 }
 
-// explainPortsOfTwin names the way back in the first problem of a service whose twin has ports. That problem advises
-// another port, with which a renamed project would start on empty volumes, and would no longer count as a twin.
+// explainPortsOfTwin adds the advice to keep the project's old name to the first problem of a service whose counterpart in
+// the twin stack has ports. A twin is a stack with the same services (see noteTwinStack). The problem alone advises
+// another port. With that port, a renamed project would start on empty volumes, and would no longer be recognized as a
+// twin.
 func explainPortsOfTwin(r *apply.Request, p *Prediction, twin string) {
 	for _, problem := range p.Plan.Problems {
 		other, exists := p.Before.Services.Named(twin + strings.TrimPrefix(problem.Name, r.Options.Name))

@@ -11,14 +11,15 @@ import (
 	"skep/store/collection"
 )
 
-// networkWarnings says which networks of svc span a broken link once its tasks are placed.
+// networkWarnings warns of the networks on which the tasks of svc would depend on a broken link: a pair of nodes between
+// which the network check fails.
 func (s *simulation) networkWarnings(svc *api.Service) []string {
 	return netfault.ServiceWarnings(s.Store.Read(), svc.GetId())
 }
 
-// mayMeetBridge reports whether a service uses a network that is new to the swarm, or whose name a bridge had in the
-// latest report of a node.
-func mayMeetBridge(r *apply.Request, s *store.Snapshot) bool {
+// mayConflictWithBridge reports whether a node may have a bridge network with the name of a network that the stack uses.
+// That is possible if the network is new to the swarm, or if a node's latest report lists such a bridge.
+func mayConflictWithBridge(r *apply.Request, s *store.Snapshot) bool {
 	var bridges []string
 	for _, i := range collection.Inventories().All(s) {
 		bridges = append(bridges, i.GetReport().GetBridgeNetworks()...)
@@ -35,7 +36,8 @@ func mayMeetBridge(r *apply.Request, s *store.Snapshot) bool {
 	return false
 }
 
-// addsLocalService reports whether a new service joins a local network, on which Compose may still run it.
+// addsLocalService reports whether a new service joins a local network, which exists on one node only. Compose may still
+// run the same service on that network.
 func addsLocalService(r *apply.Request, s *store.Snapshot) bool {
 	return slices.ContainsFunc(r.Specs(), func(spec *api.ServiceSpec) bool {
 		_, exists := s.Services.Named(spec.GetAnnotations().GetName())

@@ -15,10 +15,10 @@ import (
 	"skep/store"
 )
 
-// An orphan is a service of the stack that has left the files. After a rename, it still has the data and the ports of
-// its successor.
+// An orphan is a deployed service that the stack's files no longer declare. If the user has renamed a service, the orphan
+// still has the data and the ports that the service needs under its new name.
 
-// orphans returns those that the deployment leaves in place.
+// orphans returns the orphans that the deployment leaves in place.
 func (d *dryDeployment) orphans() []*api.Service {
 	if d.Options.Prune || d.Options.Rollback {
 		return nil
@@ -41,8 +41,9 @@ func (d *dryDeployment) howToRemoveOrphans(spec *api.ServiceSpec) string {
 	return fmt.Sprintf("if the service was renamed, %s, which removes %s", how, strings.Join(names, ", "))
 }
 
-// writersBesideOrphans is addedWriters for the orphans of the stack. One that is stopped or has failed counts too,
-// because a start or a restart of the stack includes it.
+// writersBesideOrphans returns a loss for each volume or folder to which svc would begin to write with the same program
+// and path as an orphan. For example, the user renames "db" to "postgres", and two databases would run on one volume. An
+// orphan that is stopped or has failed counts too, because a start or a restart of the stack would run it.
 func (d *dryDeployment) writersBesideOrphans(declared *skep.StackService, old, svc *api.Service) []loss {
 	if model.Job(declared.Spec) || declared.AwaitedToComplete || isScaledToZero(declared.Spec) {
 		return nil
@@ -82,7 +83,7 @@ func (d *dryDeployment) checkPortsOfOrphans(declared *skep.StackService) error {
 	wanted = slices.DeleteFunc(wanted, func(b binding) bool { return slices.Contains(had, b) })
 	for _, orphan := range d.orphans() {
 		for _, held := range bindingsOf(orphan.Spec) {
-			if slices.ContainsFunc(wanted, func(b binding) bool { return d.isKeptFrom(declared, b, serviceBinding{held, orphan}) }) {
+			if slices.ContainsFunc(wanted, func(b binding) bool { return d.isPortBlocked(declared, b, serviceBinding{held, orphan}) }) {
 				return model.Errorf(model.Invalid, "port %s is already in use by service %s, which is no longer in the files; %s",
 					held.portNumber, store.NameOf(orphan), d.howToRemoveOrphans(spec))
 			}
@@ -91,8 +92,10 @@ func (d *dryDeployment) checkPortsOfOrphans(declared *skep.StackService) error {
 	return nil
 }
 
-// isKeptFrom reports whether another service's port keeps a service from opening b where its visitors expect it.
-func (d *dryDeployment) isKeptFrom(declared *skep.StackService, b binding, held serviceBinding) bool {
+// isPortBlocked reports whether another service's port prevents the declared service from opening b. A port of the routing
+// mesh conflicts on every node. A project's host port is blocked if all possible nodes have the other port. If the Compose
+// files set no mode, one such node is enough, because clients would keep connecting to that node.
+func (d *dryDeployment) isPortBlocked(declared *skep.StackService, b binding, held serviceBinding) bool {
 	spec := declared.Spec
 	if !b.isTakenBy(held.heldBy("")) {
 		return false

@@ -14,9 +14,11 @@ import (
 	"skep/internal/volumes/imagevolume"
 )
 
-// This file protects the named volumes of a service that returns from the Compose project STACK-outside.
+// This file protects the named volumes of a service that returns to the swarm from the Compose project STACK-outside. That
+// is the project in which a user keeps running, with Compose, the services that the swarm cannot run.
 
-// lostOutsideVolumes returns a loss for each new volume that would replace one of that project.
+// lostOutsideVolumes returns a loss for each new volume that would replace a volume of the project STACK-outside. For
+// example, the data is in shop-outside_db, and the service would start with the empty shop_db.
 func (s *simulation) lostOutsideVolumes(old, written *api.Service) (losses []loss) {
 	stack := claims.StackOf(written)
 	for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
@@ -38,8 +40,8 @@ func (s *simulation) lostOutsideVolumes(old, written *api.Service) (losses []los
 	return losses
 }
 
-// outsideVolume returns the name of the volume that svc may have had outside in place of m, or "". key is that of m in
-// the files.
+// outsideVolume returns the name of the volume that svc may have mounted in the project STACK-outside in place of m, or
+// "". key is the volume's name in the Compose files, without the project's prefix.
 func (s *simulation) outsideVolume(svc *api.Service, m *api.Mount, key string) string {
 	project := claims.StackOf(svc) + claims.OutsideSuffix
 	for _, p := range s.index().ComposePredecessors(s.Before, project) {
@@ -52,7 +54,7 @@ func (s *simulation) outsideVolume(svc *api.Service, m *api.Mount, key string) s
 			}
 		}
 	}
-	// The service may have another key now, or the node may never have seen its container.
+	// The service may have been renamed, or the node may never have seen its container.
 	sameKey := project + "_" + key
 	if s.staysOutside(svc, sameKey) {
 		return ""

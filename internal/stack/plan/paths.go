@@ -13,8 +13,8 @@ import (
 	"skep/model"
 )
 
-// missingPathWarnings names the sources of a service's bind mounts that are created, or for which the nodes would
-// reject its tasks.
+// missingPathWarnings warns of the sources of a service's bind mounts that do not exist. Either the deploy creates them,
+// or the service's tasks would fail to start.
 func (d *dryDeployment) missingPathWarnings(service string) []string {
 	svc, facts := d.written[service], d.FactsOf(service)
 	if svc == nil || len(facts.GetPaths()) == 0 {
@@ -50,8 +50,8 @@ func (d *dryDeployment) missingPathWarnings(service string) []string {
 	return warnings
 }
 
-// unlistedFolderWarnings names the writable bind mounts that a service gains, and that its list of paths leaves out of
-// backups without failing them.
+// unlistedFolderWarnings warns of each new writable bind mount of a service whose label state.BackupPathsLabel lists the
+// folders to back up, if the folder is neither listed nor excluded. Backups would succeed without saving that folder.
 func unlistedFolderWarnings(old, written *api.Service) (warnings []string) {
 	labels := written.GetSpec().GetAnnotations().GetLabels()
 	if old == nil || !state.BackupPathsChosen(labels) || labels[state.BackupLabel] == state.BackupOff {

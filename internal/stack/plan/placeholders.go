@@ -14,7 +14,9 @@ import (
 	"skep/store"
 )
 
-// notePlaceholder says what a placeholder means for the scripts of a service that moves from Compose.
+// notePlaceholder tells the user about the placeholder of a service that migrates from Compose. A placeholder is an empty
+// container that takes the name of the Compose container, so that "docker compose up" cannot start a second copy on the
+// same data. A script that runs "docker stop NAME" would then stop only the placeholder.
 func (s *simulation) notePlaceholder(c *skep.StackChange, old, written *api.Service) {
 	if old != nil || written == nil {
 		return

@@ -32,7 +32,8 @@ type Planner struct {
 	AskNode func(ctx context.Context, nodeID string, request *skep.NodeTakeInventory) (*skep.VolumeReport, error)
 	// Ask, if set, sends any request to the swarmd of a machine.
 	Ask swarmds.Ask
-	// Screen, if set, may refuse a service as it would refuse a request to create it.
+	// Screen, if set, checks each service as if it were the subject of a CreateService request. An error refuses the
+	// service.
 	Screen func(request proto.Message) error
 }
 
@@ -79,28 +80,28 @@ type Prediction struct {
 	Before, After *store.Snapshot
 	// PortWarnings repeats the plan's warnings about taken ports, for a deployment that prints no plan.
 	PortWarnings []string
-	// services holds the declared services with their specs as written, by name.
+	// services contains the declared services with the specs that the dry run has stored, by name.
 	services map[string]*skep.StackService
-	// newFolders holds the claims to the volumes that CreateFolders creates.
+	// newFolders contains the claims to the volumes that CreateFolders creates.
 	newFolders []*skep.VolumeClaim
-	// carries holds what PrepareVolumes carries over.
+	// carries contains the carries that PrepareVolumes performs.
 	carries []carry
 	// prunesLast is set if services are removed after all others have been deployed.
 	prunesLast bool
-	// unplaced counts the tasks without a node before that happens, and crowded names their services.
+	// unplaced counts the tasks that have no node before the final pruning, and crowded names their services.
 	unplaced int
 	crowded  []string
 }
 
-// Predict deploys the stack to a fork of the store. Which jobs run again, and which dependent services restart, depends on
-// what happens without them.
+// Predict deploys the stack to a fork of the store. A first simulation shows which jobs must run again and which services
+// must restart. If there are any, a second simulation includes those reruns and restarts.
 func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	before, err := s.stateFor(ctx, r.Specs()...)
 	if err != nil {
 		return nil, err
 	}
 	lacksReports := s.WithReports != nil && !slices.ContainsFunc(r.Specs(), hasData)
-	mayMeetCompose := mayMeetBridge(r, before) || addsLocalService(r, before)
+	mayMeetCompose := mayConflictWithBridge(r, before) || addsLocalService(r, before)
 	if lacksReports && (mayMeetCompose || slices.ContainsFunc(r.Services, mayHaveUnnamedData)) {
 		if before, err = s.WithReports(ctx); err != nil {
 			return nil, err
@@ -126,13 +127,14 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 	explainRemounts(p.Plan, remounts)
 	warnOfDeletedData(r, p)
 	explainRestarts(p.Plan, restarts)
-	checkTargets(p)
+	checkTargetPorts(p)
 	checkPlatforms(r, p)
 	s.checkTakenPorts(ctx, r, p)
 	return p, nil
 }
 
-// simulatePruning prunes as late as possible, but early enough for tasks that need the room.
+// simulatePruning simulates the deploy with the undeclared services removed last. If tasks then find no node, it tries
+// removing those services earlier, and returns that prediction if more tasks are placed.
 func (s *Planner) simulatePruning(ctx context.Context, r *apply.Request, before *store.Snapshot) (*Prediction, error) {
 	late, err := s.simulate(ctx, r, before, nil)
 	if err != nil || late.unplaced == 0 || !late.prunesLast {

@@ -15,8 +15,9 @@ import (
 	"skep/store"
 )
 
-// checkPlatforms refuses a new image from a registry that lacks the platform on which its service has to run. The deploy would
-// stop the service's tasks, and start none. A spec without platforms runs anywhere, as on a machine that emulates its image.
+// checkPlatforms refuses a new image from a registry that lacks the platform on which its service has to run. The deploy
+// would stop the service's tasks, and start none. A spec that lists no platforms is never refused, which lets a machine
+// run an image through emulation.
 func checkPlatforms(r *apply.Request, p *Prediction) {
 	if p.After == nil || r.Options.Rollback {
 		return

@@ -39,7 +39,9 @@ func (s *simulation) portWarnings(old, svc *api.Service, replaced []*api.Task) [
 	return append(warnings, s.earlierTargetWarnings(svc, replaced)...)
 }
 
-// earlierTargetWarnings covers a port whose target was changed before a node with the nftables backend appeared.
+// earlierTargetWarnings warns that replacing the tasks of svc will close an ingress port, because of a fault in Docker's
+// nftables backend before 29.8. The fault affects a port whose target port an earlier deploy changed, before the swarm had
+// a node with that backend.
 func (s *simulation) earlierTargetWarnings(svc *api.Service, replaced []*api.Task) []string {
 	if !slices.ContainsFunc(replaced, ingress.Extended) || len(ingress.Entries(svc.GetSpec().GetEndpoint().GetPorts())) == 0 {
 		return nil
@@ -52,9 +54,11 @@ func (s *simulation) earlierTargetWarnings(svc *api.Service, replaced []*api.Tas
 		"afterwards restart Docker there, or first upgrade it to 29.8 or later", engines.Exposed(), engines.Obstacle())}
 }
 
-// checkTargets refuses a port that moves between services with another target. The simulation waits for the tasks of
-// the one service to stop before it deploys the other, which a deploy need not.
-func checkTargets(p *Prediction) {
+// checkTargetPorts applies ingress.CheckChange to each service, against the state before the deploy. This refuses a
+// published port that moves to another service and gets another target port, where that is unsafe. The simulation misses
+// this case, because it waits for the first service's tasks to stop before it deploys the second service, and a real
+// deploy may not wait.
+func checkTargetPorts(p *Prediction) {
 	if p.After == nil || len(p.Plan.Problems) > 0 {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 	"skep/store/swarmds"
 )
 
-// TakenPorts says which ports something else has on a node, of those that some services would newly open there. A port of
-// the routing mesh is open on every node already.
+// TakenPorts checks a move of services to the node n. It returns a message for each service that needs a port that is
+// already in use on n. Ports of the routing mesh are skipped, because they are open on every node already.
 func TakenPorts(ctx context.Context, ask swarmds.Ask, s *store.Snapshot, services []*api.Service, n *api.Node) (obstacles []string) {
 	opened := map[string][]binding{}
 	for _, svc := range services {

@@ -19,9 +19,11 @@ import (
 	"skep/store"
 )
 
-// PrepareVolumes has the nodes carry over the volumes of a predicted deployment, and delete those of its earlier builds.
-// It must precede the first write. If the deploy then fails, the old tasks still have their files, and a repetition does no harm.
-// It marks the named volumes that have got files, in the request and in p.
+// PrepareVolumes has the nodes perform the carries of a predicted deployment, and delete the volumes of earlier builds
+// (see obsoleteVolumes). It marks each named volume that has received files, in the request and in p.
+//
+// Call it before the deploy's first write to the store. If the deploy then fails, the old tasks still have their files. It
+// is idempotent.
 func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 	if s.Ask == nil {
 		return nil
@@ -32,8 +34,9 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 			p.markCarried(c)
 			continue
 		}
-		// A swarmd of an earlier release must not block a deploy for a volume in which it has seen nothing.
-		isExcused := c.mayFail || model.KindOf(err) == model.Unimplemented && !c.written
+		// A swarmd of an earlier release cannot carry files. That blocks the deploy only if the node has detected writes
+		// to the volume.
+		isExcused := c.lossAccepted || model.KindOf(err) == model.Unimplemented && !c.hasWrites
 		if isExcused {
 			continue
 		}
@@ -50,7 +53,8 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 	return nil
 }
 
-// markCarried has rollbacks keep a volume that the files name. They keep an image volume anyway.
+// markCarried labels the mount of a named volume that has received files, so that a rollback keeps the mount and with it
+// the data. An image volume needs no label, because a rollback always keeps it.
 func (p *Prediction) markCarried(c carry) {
 	if c.named == nil || c.task == nil { // a service that comes from Compose has no earlier spec
 		return
@@ -69,7 +73,11 @@ func (s *Planner) prepareOn(ctx context.Context, n *api.Node, request *skep.Node
 	return err
 }
 
-// obsoleteVolumes returns the disposable volumes on n that are older than the ones which the deployment replaces.
+// obsoleteVolumes returns the disposable volumes on n that can be deleted. For example, if build 3 replaces build 2 at
+// /app/node_modules, the volume of build 1 is obsolete, and the volume of build 2 stays for a rollback.
+//
+// A volume with a claim or a record is kept. So is a volume that was written to, unless its path is marked as code: once
+// the user has accepted the loss of lostProvisionalData for a path, later deploys delete what was written there.
 func (p *Prediction) obsoleteVolumes(x *claims.Index, n *api.Node) (obsolete []string) {
 	for name, service := range p.services {
 		old, _ := p.Before.Services.Named(name)

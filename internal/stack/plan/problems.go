@@ -20,7 +20,7 @@ type problems struct {
 	seen map[object.Key]bool
 }
 
-// add records the objects that err concerns. It returns err if that is no fault of the stack.
+// add records a problem for each object that err concerns. It returns err if the error is not the stack's fault.
 func (p *problems) add(err error) error {
 	outer, ok := errors.AsType[*object.Error](err)
 	if kind := model.KindOf(err); !ok || kind == model.Internal || kind == model.Unavailable || kind == model.Unknown {

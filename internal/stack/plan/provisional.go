@@ -18,10 +18,11 @@ import (
 	"skep/store"
 )
 
-// This file protects what a service has written to a volume that its build fills, and what a job has left in its volume.
+// This file protects what a service or a job has written to a provisional volume. For example, the build fills the volume
+// at /app/public, and the application stores uploads there. The next build gets a new volume, without the uploads.
 
-// endingProvisional returns the provisional volumes with data that a service has now, or had when it was removed, and
-// that written does not mount.
+// endingProvisional returns the provisional volumes with data that the new version of a service no longer mounts. It
+// considers the volumes that the service has now, or had when it was removed, and skips paths that are marked as code.
 func (s *simulation) endingProvisional(written *api.Service) (found []endingVolume) {
 	name, spec := store.NameOf(written), written.GetSpec()
 	for _, m := range s.lastMounts(written) {
@@ -31,7 +32,7 @@ func (s *simulation) endingProvisional(written *api.Service) (found []endingVolu
 		}
 		add := func(volume string, n *api.Node, slot uint64) {
 			standIn := &api.Task{Slot: slot, Spec: spec.Task}
-			found = append(found, endingVolume{name: volume, target: path.Clean(m.Target), node: n, slot: slot, written: true, task: standIn})
+			found = append(found, endingVolume{name: volume, target: path.Clean(m.Target), node: n, slot: slot, hasWrites: true, task: standIn})
 		}
 		for _, c := range s.claimsBefore() {
 			slot, isMounted := imagevolume.SlotOf(m, c.Volume)
@@ -54,7 +55,9 @@ func (s *simulation) endingProvisional(written *api.Service) (found []endingVolu
 	return found
 }
 
-// hasUnclaimedWrites reports whether a provisional volume on n may have data for which it gets no claim.
+// hasUnclaimedWrites reports whether a provisional volume on n may contain data although it has no claim. Either the
+// volume belongs to a global service and was written to, or a swarmd up to 0.13.0 has reported writes, which may be
+// only caches and so lead to no claim.
 func (s *simulation) hasUnclaimedWrites(spec *api.ServiceSpec, n *api.Node, volume string) bool {
 	if model.IsGlobal(spec) && s.index().IsWritten(n.GetId(), volume) {
 		return true
@@ -62,8 +65,9 @@ func (s *simulation) hasUnclaimedWrites(spec *api.ServiceSpec, n *api.Node, volu
 	return s.index().HasUncheckedWrites(n.GetId(), volume) && !s.index().HasClaim(s.Before, volume)
 }
 
-// lastMounts returns the mounts of the deployed version of written. For a removed service, it returns the image volumes
-// that it had at the paths at which written has a mount. leftImageVolumes looks at the others.
+// lastMounts returns the mounts that a service has before the deploy. For a service that was removed and is deployed
+// again, it returns the former image volumes at whose paths the new spec has a mount. leftImageVolumes checks the former
+// image volumes at other paths.
 func (s *simulation) lastMounts(written *api.Service) (last []*api.Mount) {
 	if old, isDeployed := s.Before.Services.Named(store.NameOf(written)); isDeployed {
 		return object.MountsOf(old.Spec.GetTask())
@@ -76,8 +80,12 @@ func (s *simulation) lastMounts(written *api.Service) (last []*api.Mount) {
 	return last
 }
 
-// lostProvisionalData returns a loss for each path at which a service would start without the files that it has added to,
-// or changed in, a provisional volume. Accepting it for a path that the build fills marks that as code: see package apply.
+// lostProvisionalData returns a loss for each path at which a service would start without the files that it has added or
+// changed in a provisional volume.
+//
+// If the user accepts the loss for a path that the build fills, package apply permanently marks the path as code. Later
+// builds then replace the files there without asking, and obsoleteVolumes deletes the old volumes, including the service's
+// writes.
 func (d *dryDeployment) lostProvisionalData(declared *skep.StackService, written *api.Service) (losses []loss) {
 	if written == nil {
 		return nil
@@ -93,8 +101,9 @@ func (d *dryDeployment) lostProvisionalData(declared *skep.StackService, written
 	return losses
 }
 
-// hiddenByRollback returns a warning for each provisional volume with data that a rollback or an undo takes from a service.
-// Those are never refused, because they must be able to end an outage.
+// hiddenByRollback returns a warning for each provisional volume with data that a rollback or an undo takes from a
+// service. This is no reason for a refusal, because a rollback must be able to end an outage. notesToEnforce has the check
+// of data that does refuse a rollback.
 func (s *simulation) hiddenByRollback(written *api.Service) (warnings []string) {
 	if written == nil {
 		return nil
@@ -107,8 +116,8 @@ func (s *simulation) hiddenByRollback(written *api.Service) (warnings []string) 
 	return warnings
 }
 
-// whyProvisionalEnds says why written does not get the files of v, and after a semicolon how it can. It returns "" if
-// that is no loss.
+// whyProvisionalEnds says why the new version of a service does not get the files of v, and after a semicolon how to keep
+// them. It returns "" if there is no loss.
 func (d *dryDeployment) whyProvisionalEnds(declared *skep.StackService, written *api.Service, v endingVolume) string {
 	name := store.NameOf(written)
 	next := unnamed.MountAt(written.Spec.Task, v.target)

@@ -17,7 +17,7 @@ func routeLosses(caller *access.Caller, p *Prediction) map[string][]loss {
 	conflictOf := func(m site.Mistake) conflict {
 		return conflict{ownerOf(m.Service), m.Topic, strings.ToLower(m.SharedHost)}
 	}
-	// A viewer keeps the options of a stack that the caller cannot see from being compared.
+	// With this filter, site.Mistakes does not compare Traefik options with those of a stack that the caller may not see.
 	sees := func(o store.Object) bool { return caller.Sees(access.SubjectOf(o)) }
 	known := map[conflict]bool{}
 	for _, m := range harmToOthers(p.Before, p.Plan.Stack, sees) {
@@ -78,7 +78,8 @@ func surrenderedSites(p *Prediction, sees site.Viewer) (surrendered []site.Mista
 	return surrendered
 }
 
-// harmToOthers returns the sites outside a stack that its patterns capture, and the names there that it makes Traefik drop.
+// harmToOthers returns the mistakes by which a stack harms other stacks: its host patterns capture their sites, or it
+// reuses one of their Traefik names with other options, so that Traefik drops both definitions.
 func harmToOthers(s *store.Snapshot, stack string, sees site.Viewer) []site.Mistake {
 	return slices.DeleteFunc(site.Mistakes(s, sees, nil), func(m site.Mistake) bool {
 		return m.SharedName == "" || ownerOf(m.Other) != stack || ownerOf(m.Service) == stack

@@ -15,7 +15,7 @@ import (
 	"skep/store"
 )
 
-// warnOfRouting marks the mistakes in routes that a deployment adds, also those that another stack would suffer from.
+// warnOfRouting warns of the routing mistakes that a deployment adds, including mistakes that affect another stack.
 func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 	noteMissingProxy(r, p)
 	first := slices.IndexFunc(p.Plan.Changes, func(c *skep.StackChange) bool { return c.Kind == store.KindService.String() && isChange(c) })

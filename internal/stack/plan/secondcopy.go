@@ -25,16 +25,18 @@ import (
 
 const inspectTimeout = 5 * time.Second
 
-// namesake is a running container with the same key as a new service, and another folder at the target of its mount.
+// namesake is a running container that may be a second copy of a new service. It has the same service name in its Compose
+// file, and mounts a folder with another host path at the same target. For example, shop_db mounts /srv/shop/data, the
+// user renames /srv/shop to /srv/store, and the new store_db would mount the same files.
 type namesake struct {
 	service *api.Service
 	mount   *api.Mount
-	// name is that of its service in the swarm, or with underCompose that of the container.
+	// name is the namesake's service name in the swarm, or its container name if underCompose is set.
 	name, project, folder string
 	underCompose          bool
 }
 
-// checkSecondCopies refuses each new service with a folder to which a namesake still writes.
+// checkSecondCopies reports each new service with a folder to which a namesake still writes.
 func (s *Planner) checkSecondCopies(ctx context.Context, d *dryDeployment) {
 	if s.Ask == nil || d.Options.Rollback {
 		return
@@ -47,15 +49,16 @@ func (s *Planner) checkSecondCopies(ctx context.Context, d *dryDeployment) {
 		paths := s.inspectFolders(ctx, machine, namesakes)
 		for _, other := range namesakes {
 			if other.hasSameFiles(paths) {
-				d.refuseSecondCopy(other, machine.Engine)
+				d.reportSecondCopy(other, machine.Engine)
 			}
 		}
 	}
 }
 
-// refuseSecondCopy adds a loss, which the user can accept if the folders differ after all. If Compose runs the same project,
-// it is an ordinary move, and Compose only has to stop.
-func (d *dryDeployment) refuseSecondCopy(other namesake, n *api.Node) {
+// reportSecondCopy adds a loss, which the user can accept if the folders differ after all. If the namesake is a Compose
+// container of the same project, this is an ordinary migration, so the function adds the problem that Compose must stop
+// instead.
+func (d *dryDeployment) reportSecondCopy(other namesake, n *api.Node) {
 	name := store.NameOf(other.service)
 	if other.underCompose && other.project == d.Options.Name {
 		writer := claims.ComposeFinding{Kind: claims.ComposeWrites, Container: other.name, Project: other.project, Data: other.folder, Node: n}
@@ -138,7 +141,8 @@ func (s *Planner) inspectFolders(ctx context.Context, machine pair.Machine, name
 	return reply.GetMounts()
 }
 
-// hasSameFiles reports whether the folder of the new service seems to be the one that o has.
+// hasSameFiles reports whether the new service's folder seems to be the namesake's folder: the new path exists, and the
+// namesake's path is gone or resolves to the same folder.
 func (o namesake) hasSameFiles(node *skep.NodeMounts) bool {
 	if kind := node.GetPaths()[o.mount.Source]; kind == skep.NodePath_UNKNOWN || kind == skep.NodePath_MISSING {
 		return false

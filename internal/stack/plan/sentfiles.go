@@ -17,43 +17,47 @@ import (
 	"skep/internal/workload/pin"
 )
 
-// This file compares the files that a project sends with those that its services have written to the same folders.
+// This file compares a project's sent files with the files that its services have written to the same folders. For
+// example, the application has written settings.json to its folder volume, and a local run has created a file of the same
+// name in the project. Sending that file would hide the application's settings.
 
 // volumeFile is a path inside a volume.
 type volumeFile struct{ volume, path string }
 
-// overlay is a config that lies over the volume of a folder.
-type overlay struct {
+// configOverVolume is a sent file that is mounted inside a folder volume, and hides the volume's file of that name.
+type configOverVolume struct {
 	volumeFile
 	target string
 }
 
-// overlaysOnlyIn returns the overlays that svc has and other lacks, in the volumes that exist. Both may be nil.
-func (d *dryDeployment) overlaysOnlyIn(svc, other *api.Service) []overlay {
-	list := func(svc *api.Service) (found []overlay) {
+// configsOnlyIn returns the configs that svc mounts inside existing folder volumes, except for those that the other
+// service mounts too. Either service may be nil.
+func (d *dryDeployment) configsOnlyIn(svc, other *api.Service) []configOverVolume {
+	list := func(svc *api.Service) (found []configOverVolume) {
 		for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 			if !compose.IsFolderVolume(d.Options.Name, m.Source) || !d.sim.hasVolume(m.Source) {
 				continue
 			}
 			for _, name := range object.ConfigsOver(svc.GetSpec().GetTask(), m) {
-				found = append(found, overlay{volumeFile{m.Source, name}, path.Join(m.Target, name)})
+				found = append(found, configOverVolume{volumeFile{m.Source, name}, path.Join(m.Target, name)})
 			}
 		}
 		return found
 	}
 	others := list(other)
-	return slices.DeleteFunc(list(svc), func(o overlay) bool {
-		return slices.ContainsFunc(others, func(same overlay) bool { return same.volumeFile == o.volumeFile })
+	return slices.DeleteFunc(list(svc), func(o configOverVolume) bool {
+		return slices.ContainsFunc(others, func(same configOverVolume) bool { return same.volumeFile == o.volumeFile })
 	})
 }
 
-// findWrittenFiles asks the nodes what lies under the overlays that come or go. The result says whether a file has
-// content, and lacks those that some node with the volume could not examine.
+// findWrittenFiles asks the nodes about the volume files that the deploy begins or ceases to hide with a config. The
+// result is true for a file that has content on any node, and false for a file that has content on no node. A file has no
+// entry if that is unknown, because a node could not examine it.
 func (s *Planner) findWrittenFiles(ctx context.Context, d *dryDeployment) map[volumeFile]bool {
 	wanted := map[volumeFile]bool{}
 	for name, written := range d.written {
 		old, _ := d.sim.Before.Services.Named(name)
-		for _, o := range append(d.overlaysOnlyIn(written, old), d.overlaysOnlyIn(old, written)...) {
+		for _, o := range append(d.configsOnlyIn(written, old), d.configsOnlyIn(old, written)...) {
 			wanted[o.volumeFile] = true
 		}
 	}
@@ -93,7 +97,7 @@ func (s *Planner) findWrittenFiles(ctx context.Context, d *dryDeployment) map[vo
 // coveredFiles returns a loss for each file of a volume that a new config would hide.
 func (d *dryDeployment) coveredFiles(old, written *api.Service) []loss {
 	var losses []loss
-	for _, o := range d.overlaysOnlyIn(written, old) {
+	for _, o := range d.configsOnlyIn(written, old) {
 		if d.writtenFiles[o.volumeFile] {
 			losses = append(losses, loss{name: path.Join(o.volume, o.path), text: fmt.Sprintf(
 				"a sent file would hide %.200s, which was written to volume %s; a local run may have created it: "+
@@ -103,15 +107,16 @@ func (d *dryDeployment) coveredFiles(old, written *api.Service) []loss {
 	return losses
 }
 
-// sentFileWarnings says what the service finds where it no longer gets a file, and which new ones may hide its own.
+// sentFileWarnings says what a service will find at each path whose file is no longer sent. It also warns of newly sent
+// files for which no node could check whether they hide the service's own files.
 func (d *dryDeployment) sentFileWarnings(old, written *api.Service) []string {
 	var unexamined, empty, own, uncertain []string
-	for _, o := range d.overlaysOnlyIn(written, old) {
+	for _, o := range d.configsOnlyIn(written, old) {
 		if _, examined := d.writtenFiles[o.volumeFile]; !examined {
 			unexamined = append(unexamined, o.target)
 		}
 	}
-	for _, o := range d.overlaysOnlyIn(old, written) {
+	for _, o := range d.configsOnlyIn(old, written) {
 		switch hasContent, examined := d.writtenFiles[o.volumeFile]; {
 		case !object.MountsSource(object.MountsOf(written.GetSpec().GetTask()), o.volume):
 		case !examined:
@@ -178,8 +183,9 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 	return losses
 }
 
-// lostSentFiles returns the text of a loss if the files next, which replace those sent to target, include none of them
-// or lack one that git ignores. Otherwise it returns "".
+// lostSentFiles compares the files that were sent to a target path (sent) with the files that the deploy sends there
+// (next). It returns the text of a loss if all former files are gone, or if a file that git ignores is gone, as after a
+// fresh clone. Otherwise it returns "".
 func lostSentFiles(declared *skep.StackService, target string, sent, next []string) string {
 	var gone, ignored []string
 	for _, name := range sent {

@@ -22,9 +22,9 @@ import (
 	"skep/store/collection"
 )
 
-// announce stores a running deploy in the fork, as the leader will. The scheduler reads from it which services a
-// volume is going to link.
-func (d *dryDeployment) announce(now time.Time) error {
+// storeDeployRecord stores the record of a running deploy in the fork, as the leader will. The scheduler learns from the
+// record which services are going to share a volume, and so must run on the same node.
+func (d *dryDeployment) storeDeployRecord(now time.Time) error {
 	if !slices.ContainsFunc(d.Specs(), state.FromCompose) {
 		return nil
 	}
@@ -38,8 +38,8 @@ func (d *dryDeployment) announce(now time.Time) error {
 	return d.sim.Store.Update(ctx, func(tx *store.Tx) error { return collection.Deploys().Put(tx, record) })
 }
 
-// splitWarnings says how a task of svc that needs the volumes of two nodes can start. After a failed update or an undo,
-// no waiting task is left for health to explain.
+// splitWarnings returns advice if a task of svc cannot be placed because its volumes are on two nodes. The plan must give
+// this advice: after the failed update or its undo, no pending task is left for "swarmctl cluster health" to explain.
 func (s *simulation) splitWarnings(svc *api.Service) []string {
 	after := s.Store.Read()
 	for _, id := range slices.Sorted(maps.Keys(s.Unplaced(svc.Id))) {
@@ -57,8 +57,9 @@ func (s *simulation) splitWarnings(svc *api.Service) []string {
 	return nil
 }
 
-// addedWriters returns a loss for each volume or data folder to which svc begins to write in the same way as a service of another
-// stack. That is most likely a second copy of a project, unlike a tool that backs the volume up.
+// addedWriters returns a loss for each volume or data folder to which svc begins to write with the same program and target
+// path as a service of another stack. For example, two stacks run Postgres on one external volume. A tool that backs the
+// volume up has another image, and is no loss.
 func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
 	var losses []loss
 	for _, m := range writtenData(svc) {
@@ -124,8 +125,8 @@ func runSameProgram(a, b *api.Service) bool {
 	return programOf(a) == programOf(b)
 }
 
-// programOf returns the repository of a service's image. That of a shipped image differs for each stack, so the
-// service's key in the files stands for it.
+// programOf returns the repository of a service's image. A shipped image has another repository in each stack, so for such
+// an image the result is the service's name without the stack's name.
 func programOf(svc *api.Service) string {
 	if state.UsesShippedImage(svc.Spec.Task) {
 		return strings.TrimPrefix(store.NameOf(svc), claims.StackOf(svc))

@@ -27,17 +27,17 @@ import (
 // This file reports the new ports of a stack that something else on a node has. An engine does not fail a task for a
 // taken port of the routing mesh, so the deploy would succeed.
 
-// portClash is a new port of a service, and one of those that have it on a node.
+// portClash is a new port of a service, and one program or container that already uses the port on a node.
 type portClash struct {
 	binding
 	node   *api.Node
 	holder *skep.PortHolder
 }
 
-// portCheck holds what the nodes have said about the new ports of a deployment.
+// portCheck contains what the nodes have reported about the new ports of a deployment.
 type portCheck struct {
 	*Prediction
-	// replies holds the answers to the survey by node ID.
+	// replies contains each node's answer to hostsettings.PortHolders, by node ID.
 	replies       map[string]*skep.NodeHostReply
 	ofOtherStacks map[portNumber][]serviceBinding
 	// restricted means that the caller must not learn what else runs on the nodes.
@@ -67,7 +67,7 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 		}
 		text := check.describe(clashes)
 		deploysProject := state.FromCompose(spec) && !r.Options.Rollback
-		if deploysProject && !isScaledToZero(spec) && blockAll(clashes, nodes) {
+		if deploysProject && !isScaledToZero(spec) && blocksEveryNode(clashes, nodes) {
 			text += "; " + check.remedy(spec, clashes, nodes[0])
 			p.Plan.Problems = append(p.Plan.Problems, &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: text})
 			continue
@@ -94,7 +94,8 @@ func isScaledToZero(spec *api.ServiceSpec) bool {
 	return spec.GetReplicated() != nil && spec.GetReplicated().GetReplicas() == 0
 }
 
-// possibleNodes returns the nodes that can run a service. A single replica that waits for its data can run only there.
+// possibleNodes returns the nodes that can run a service. A single replica that waits for its data can run only on the
+// node with that data.
 func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
 	nodes := slices.DeleteFunc(object.EligibleNodes(c.After, spec.Task), func(n *api.Node) bool { return len(pair.Lacks(n, spec.Task)) > 0 })
 	for n := range c.After.Nodes.All() {
@@ -117,7 +118,8 @@ func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
 	return nodes
 }
 
-// clashes returns who has the bindings on the nodes that would open them. possible holds those that can run the service.
+// clashes returns the conflicts of the bindings on the nodes that would open them. possible lists the nodes that can run
+// the service.
 func (c portCheck) clashes(bindings []binding, possible []*api.Node) (clashes []portClash) {
 	nodeIDs := slices.Collect(maps.Keys(c.replies))
 	for _, n := range possible { // the store knows the ports of other stacks also on a node that has not answered
@@ -138,8 +140,8 @@ func (c portCheck) clashes(bindings []binding, possible []*api.Node) (clashes []
 	return clashes
 }
 
-// otherHolders returns those on a node that can be in the way of b. It leaves out the stack's own tasks, and the containers
-// that Compose still runs for the project.
+// otherHolders returns the programs and containers on a node that may conflict with b. It leaves out the stack's own
+// tasks, and the containers that Compose still runs for the project.
 func (c portCheck) otherHolders(nodeID string, b binding) []*skep.PortHolder {
 	holders := slices.DeleteFunc(slices.Clone(c.replies[nodeID].GetPortHolders()), func(h *skep.PortHolder) bool {
 		return h.ComposeProject == c.Plan.Stack
@@ -164,9 +166,9 @@ func (b serviceBinding) isOpenOn(s *store.Snapshot, nodeID string) bool {
 	return false
 }
 
-// blockAll reports whether there are nodes, and each has a clash. A holder that swarmd cannot identify does not count,
-// because it may belong to the project.
-func blockAll(clashes []portClash, nodes []*api.Node) bool {
+// blocksEveryNode reports whether there are nodes, and each node has a clash. A holder that swarmd cannot identify does
+// not count, because it may belong to the project.
+func blocksEveryNode(clashes []portClash, nodes []*api.Node) bool {
 	blocked := map[string]bool{}
 	for _, clash := range clashes {
 		if clash.holder.Container != "" || clash.holder.Program != "" {

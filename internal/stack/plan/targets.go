@@ -42,7 +42,8 @@ func (s *simulation) displacedData(old, written *api.Service) []loss {
 		if held := s.claimsTo(name, next); len(held) > 0 {
 			replacement = "the older data in " + claims.DataName(held[0].Volume)
 		}
-		// The name of the volume would not do: accepting that also gives up the volume of a project's folder.
+		// The loss is named after the service and the path. With the volume's name, accepting this loss would also accept
+		// other losses of that name, such as abandoning a folder volume.
 		losses = append(losses, loss{name + ":" + path.Clean(before.Target), fmt.Sprintf(
 			"it would start with %s at %.200s, because the files no longer mount %s there; "+
 				"unless you intend that, or have told its program to use another path, mount it there again",
@@ -51,14 +52,18 @@ func (s *simulation) displacedData(old, written *api.Service) []loss {
 	return losses
 }
 
-// leftImageVolumes returns a loss for each image volume that a service had when it was removed, and gives up other than
-// for a tmpfs. exchangedVolumes reports that for a deployed service, and abandonedData if a new volume replaces it.
+// leftImageVolumes returns a loss for each image volume that a removed service had, and would not mount when it is
+// deployed again. For example, the user removes a database and deploys it again with an image that no longer declares the
+// VOLUME.
+//
+// A tmpfs at the volume's path is deliberate, and no loss. abandonedData reports the case in which a new volume replaces
+// the image volume, and replacedVolumes checks a service that is still deployed.
 func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 	if old != nil || written == nil {
 		return nil
 	}
 	name, spec := store.NameOf(written), written.GetSpec()
-	exchanges := d.exchanges(old, written)
+	mountChanges := d.mountChanges(old, written)
 	isUnbuilt := strings.HasSuffix(spec.GetTask().GetContainer().GetImage(), state.UnbuiltTag)
 	var losses []loss
 	for _, source := range mounts.SourcesBeforeRemoval(d.sim.Before, spec) {
@@ -69,11 +74,11 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 			continue
 		}
 		for _, c := range d.sim.claimsTo(name, &api.Mount{Source: source}) {
-			replacesIt := func(e exchange) bool {
-				takesItsPlace := next.GetSource() == "" || e.place == unnamed.SourceInSlot(next, c.Slot)
-				return e.abandoned.Source == c.Source && takesItsPlace && !e.prepared
+			replacesIt := func(e mountChange) bool {
+				takesItsPlace := next.GetSource() == "" || e.newSource == unnamed.SourceInSlot(next, c.Slot)
+				return e.abandoned.Source == c.Source && takesItsPlace && !e.mayHaveCopy
 			}
-			if !unnamed.IsClaim(c) || unnamed.ClaimedMount(spec, c) != nil || slices.ContainsFunc(exchanges, replacesIt) {
+			if !unnamed.IsClaim(c) || unnamed.ClaimedMount(spec, c) != nil || slices.ContainsFunc(mountChanges, replacesIt) {
 				continue
 			}
 			losses = append(losses, d.lossOfImageVolume(c, source, next))
@@ -100,7 +105,8 @@ func (d *dryDeployment) lossOfImageVolume(c *skep.VolumeClaim, source string, ne
 		claims.SlotName(c), claims.DataName(c.Volume), cause, remedy, source)}
 }
 
-// mountInPlaceOf returns the mount of a service at the path for which an image volume is named, or nil.
+// mountInPlaceOf returns the mount in spec whose target is the path encoded in source, the name of an image volume. It
+// returns nil if there is no such mount.
 func mountInPlaceOf(spec *api.ServiceSpec, source string) *api.Mount {
 	for _, m := range object.MountsOf(spec.GetTask()) {
 		if imagevolume.Is(spec.GetAnnotations().GetName(), &api.Mount{Type: api.Mount_VOLUME, Source: source, Target: m.Target}) {

@@ -14,8 +14,9 @@ type toolLabel struct {
 	key string
 	// effect follows "makes".
 	effect, instead string
-	// onlyWithoutData is set if the tool works on a service with data, which stays stopped until the tool starts it.
-	onlyWithoutData bool
+	// harmlessWithData is set if the label needs no warning on a service with data. Skep leaves the stopped container of
+	// such a service alone until the tool starts it again, so the tool works as intended.
+	harmlessWithData bool
 }
 
 func toolLabels() []toolLabel {
@@ -26,7 +27,7 @@ func toolLabels() []toolLabel {
 	)
 	return []toolLabel{
 		{
-			key: "docker-volume-backup.stop-during-backup", onlyWithoutData: true,
+			key: "docker-volume-backup.stop-during-backup", harmlessWithData: true,
 			effect:  "docker-volume-backup stop the container, which Skep replaces while the copy is being made",
 			instead: "use Skep's backups ('swarmctl backup init'), or run 'swarmctl stop' and 'swarmctl start' around the copy",
 		},
@@ -40,7 +41,7 @@ func toolLabels() []toolLabel {
 }
 
 func (l toolLabel) isSetOn(svc *api.Service) bool {
-	if l.onlyWithoutData && svc != nil && claims.WritesLastingData(svc, claims.FirstTask(svc)) {
+	if l.harmlessWithData && svc != nil && claims.WritesLastingData(svc, claims.FirstTask(svc)) {
 		return false
 	}
 	value := svc.GetSpec().GetTask().GetContainer().GetLabels()[l.key]

@@ -18,7 +18,8 @@ import (
 	"skep/store"
 )
 
-// warnOfUnapplied adds to a valid plan the edits that no deploy applies: those of live files and of a volume's options.
+// warnOfUnapplied adds remarks to a valid plan about edits that no deploy applies: changes to bind-mounted files under a
+// running task, and changes to the options of an existing volume.
 func warnOfUnapplied(r *apply.Request, p *Prediction) {
 	if HasFaults(p.Plan) {
 		return

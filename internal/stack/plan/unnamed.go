@@ -20,9 +20,10 @@ import (
 	"skep/store/collection"
 )
 
-// This file protects the data in the paths for which the files name no volume.
+// This file protects the data at the paths for which the Compose files name no volume: anonymous volumes and image
+// volumes.
 
-// replacedTasks returns the running tasks of old whose slots get new ones. old may be nil.
+// replacedTasks returns the running tasks of the old service that the deploy replaces. old may be nil.
 func (s *simulation) replacedTasks(old *api.Service) []*api.Task {
 	after := s.Store.Read()
 	tasks := slices.DeleteFunc(object.RunningTasks(s.Before, old), func(t *api.Task) bool {
@@ -33,7 +34,13 @@ func (s *simulation) replacedTasks(old *api.Service) []*api.Task {
 	return tasks
 }
 
-// lostAnonymousData returns a loss for each replaced task whose successor gets a lasting place that lacks its data.
+// lostAnonymousData returns a loss for each anonymous volume with data that a named volume, an image volume or a folder
+// would replace without getting the data. For example, the user mounts an empty folder at /var/lib/mysql, where the
+// running task has its database.
+//
+// For a project, only a volume that cannot be carried is a loss. For a stack file, the user must copy the files. It is
+// also a loss if a new image volume replaces a volume that the node has not measured. Jobs and services that "up -V"
+// renews are exempt. If the replacement is another anonymous volume, anonymousWarnings only warns.
 func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 	if model.Job(written.GetSpec()) || d.RenewalOf(store.NameOf(written)) != "" {
 		return nil
@@ -59,7 +66,7 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 				continue
 			case state.FromCompose(written.Spec):
 				losses = append(losses, d.lossOfUncarried(written, volumes[i])...)
-			case volumes[i].HasData && !d.sim.wasCopied(volumes[i], m):
+			case volumes[i].HasData && !d.sim.seemsCopied(volumes[i], m):
 				losses = append(losses, loss{name, d.sim.anonymousText(old, volumes[i], m)})
 			}
 		}
@@ -67,10 +74,10 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 	return losses
 }
 
-// lossOfUncarried returns the loss of a project's service that does not get what its task has written to v, if there is one.
+// lossOfUncarried returns a loss if a project's task has written to v, and the files cannot be carried.
 func (d *dryDeployment) lossOfUncarried(written *api.Service, v unnamed.Anonymous) []loss {
 	for _, left := range d.uncarried[store.NameOf(written)] {
-		if left.name == v.Source && left.node.GetId() == v.Node.GetId() && left.written {
+		if left.name == v.Source && left.node.GetId() == v.Node.GetId() && left.hasWrites {
 			text := fmt.Sprintf("%s would start without the data in its anonymous volume at %.200s, because %s",
 				slotName(written, v.Task), v.Target, left.explain(written.Spec))
 			return []loss{{left.lossName(written), text}}
@@ -79,8 +86,9 @@ func (d *dryDeployment) lossOfUncarried(written *api.Service, v unnamed.Anonymou
 	return nil
 }
 
-// wasCopied reports whether the user has followed the advice to copy v to the source of m.
-func (s *simulation) wasCopied(v unnamed.Anonymous, m *api.Mount) bool {
+// seemsCopied reports whether the user seems to have followed the advice to pause the container and copy v to the source
+// of m. It checks no files: only that the container is paused and, if m is a volume, that the volume exists on the node.
+func (s *simulation) seemsCopied(v unnamed.Anonymous, m *api.Mount) bool {
 	exists := m.Type != api.Mount_VOLUME || s.nodeHasVolume(v, m)
 	return exists && v.Container.State == skep.TaskContainer_PAUSED
 }
@@ -131,9 +139,14 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	return slices.Compact(warnings)
 }
 
-// exchangedVolumes returns a loss for each volume of a service that gives way to an image volume, and for each image
-// volume that it gives up other than for a tmpfs.
-func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
+// replacedVolumes returns the losses of a deployed service that stops mounting a claimed volume, where the old or the new
+// volume is an image volume. For example, the user removes "db:/var/lib/mysql", and an empty image volume would take its
+// place.
+//
+// It is a loss if an image volume replaces a named volume, or if the service gives up an image volume. If "up -V" replaces
+// one image volume with another, it is a loss only if the old volume is in the backup plan. A tmpfs at the path is
+// deliberate, and no loss. abandonedData checks folder volumes.
+func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 	name, spec := store.NameOf(written), written.GetSpec()
 	isImageVolume := func(m *api.Mount) bool { return imagevolume.Is(name, m) }
 	mounts := slices.Concat(object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(spec.GetTask()))
@@ -153,7 +166,7 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 		case next.GetType() == api.Mount_TMPFS, compose.IsFolderVolume(stack, m.Source):
 			continue
 		case isImageVolume(next) && isImageVolume(m):
-			if !s.isBackedUp(c) {
+			if !s.isInBackupPlan(c) {
 				continue
 			}
 			cause = "it is renewed; to keep that data in use and in the backups, leave out -V, or name only the other services"
@@ -173,8 +186,9 @@ func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
 	return losses
 }
 
-// isBackedUp reports whether backups are on, and save the data of c or a dump of it.
-func (s *simulation) isBackedUp(c *skep.VolumeClaim) bool {
+// isInBackupPlan reports whether a backup plan exists, and includes the data of c or a dump of that data. Unlike
+// backupsAreOn, it also counts a suspended plan.
+func (s *simulation) isInBackupPlan(c *skep.VolumeClaim) bool {
 	if _, isOn := collection.BackupPlans().Get(s.Before, state.BackupPlanKind); !isOn {
 		return false
 	}
@@ -199,9 +213,10 @@ func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.Mount
 	return warnings
 }
 
-// namesakeWarnings names the image volumes that a new service would have if it had kept the name of a service of its
-// stack that is gone or about to go. declared holds the services of the files, by name. svc may be nil.
-func (s *simulation) namesakeWarnings(svc *api.Service, declared map[string]*api.Service) []string {
+// renamedServiceWarnings warns that a new service may be a renamed service, which has left its data behind: the name of an
+// image volume contains the service's name. It looks for an image volume at the same path that belongs to a service which
+// the stack's files no longer declare. declared contains the services of those files, by name. svc may be nil.
+func (s *simulation) renamedServiceWarnings(svc *api.Service, declared map[string]*api.Service) []string {
 	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 	var warnings []string
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {

@@ -14,8 +14,8 @@ import (
 	"skep/internal/volumes/imagevolume"
 )
 
-// This file protects the folders of a Compose project whose containers no node has seen, as after "docker compose down"
-// on a machine that was set up later. Only its named volumes show that the project has run there.
+// This file protects the folders of a Compose project whose containers no node has seen, for example because the user ran
+// "docker compose down" before installing Skep. Only the project's named volumes then show that it has run on a node.
 
 // formerVolume is a named volume of a project that a node had before the swarm used it.
 type formerVolume struct {
@@ -23,8 +23,9 @@ type formerVolume struct {
 	node *api.Node
 }
 
-// lostUnseenFolders returns a loss for each new volume that would stand for a folder of a new service, while the
-// project starts on its volumes from Compose.
+// lostUnseenFolders returns a loss for each new folder volume of a new service, if a node has one of the project's named
+// volumes from Compose, but has seen no container of the service. For example, the database would keep its volume, while
+// ./uploads, which probably has files on that node too, would become an empty volume.
 func (d *dryDeployment) lostUnseenFolders(old, written *api.Service) (losses []loss) {
 	if old != nil || written == nil {
 		return nil
@@ -65,8 +66,9 @@ func (s *simulation) hasSeenUnderCompose(svc *api.Service) bool {
 	return false
 }
 
-// findFormerVolume returns the first volume of the deployment that exists, although no swarm has used it. A volume that
-// an earlier deploy has created or used has a claim, or after a restore at least a mark.
+// findFormerVolume returns the first volume of the deployment that exists although no swarm has used it, so that Compose
+// has probably created it. A volume that an earlier deploy has created or used has a claim. After a restore of the swarm's
+// state the claim may be missing, but the node's own record of the volume remains.
 func (d *dryDeployment) findFormerVolume() (_ formerVolume, found bool) {
 	for _, declared := range d.Services {
 		svc := d.written[declared.Spec.Annotations.Name]

@@ -46,8 +46,8 @@ func (d *dryDeployment) lostValues(declared *skep.StackService, old, written *ap
 	return losses
 }
 
-// lostValuesText describes the loss of variables. It is certain only if nothing is left of a field, because the files
-// may have been edited around a variable that is new to them.
+// lostValuesText describes the loss of the values of unset variables. certain means that a field would become empty. A
+// field that only changes may be the result of a deliberate edit that has added an optional variable.
 func lostValuesText(spec *api.ServiceSpec, variables []string, certain bool) string {
 	values, them := "value of "+variables[0]+", which is", "it"
 	if len(variables) > 1 {
@@ -67,8 +67,9 @@ func lostValuesText(spec *api.ServiceSpec, variables []string, certain bool) str
 // isEnvFile reports whether v is a missing env_file. A variable leaves a gap in one entry, not in the whole environment.
 func isEnvFile(v *skep.UnsetVariable) bool { return v.Field == "environment" }
 
-// losesValue reports whether v may be the cause of a change that takes something out of a field. If the variable was
-// already unset, the files have been edited around it, unless nothing is left of the field.
+// losesValue reports whether the unset variable v may be the reason why a field loses text. For example, a deploy from a
+// clone without .env turns "user:${PASSWORD}" into "user:". If the variable was already unset in the earlier deploys
+// (wasUnset), the change must be a deliberate edit, and counts only if the field becomes empty.
 func losesValue(f *skep.FieldChange, v *skep.UnsetVariable, wasUnset bool) bool {
 	inField := f.Path == v.Field || strings.HasPrefix(f.Path, v.Field+".")
 	switch {

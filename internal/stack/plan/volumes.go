@@ -49,12 +49,12 @@ func isExternal(svc *api.Service, m *api.Mount) bool {
 type volumeNote struct {
 	text    string
 	refuses bool
-	// obstacle is set if the finding ends with "docker compose down".
+	// obstacle is set if "docker compose down" resolves the finding.
 	obstacle composeObstacle
 }
 
-// checkVolumes adds the problems that the volumes of the written services have. It keeps those apart that end when
-// Compose stops.
+// checkVolumes adds a problem for each note that refuses a written service. The problems that "docker compose down"
+// resolves go to d.untilComposeStops.
 func (d *dryDeployment) checkVolumes() error {
 	for _, s := range d.Services {
 		name := s.Spec.Annotations.Name
@@ -103,7 +103,12 @@ func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 	return slices.Concat(notes, s.writerNotes(svc), s.stoppedWriterNotes(svc), s.duplicateNotes(svc), s.bridgeNotes(svc))
 }
 
-// missingExternal returns a note if no node has an external volume. Only the reports of all engines prove that.
+// missingExternal returns a note if no node reports an external volume. The note refuses the deploy only for a project,
+// and only if every engine that meets the service's constraints has sent a complete report. Otherwise the note is a
+// warning.
+//
+// There is no note if no engine has sent a complete report, or if the volume has a claim and may be on an engine that has
+// not reported.
 func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote {
 	var silent []string
 	heard := false
@@ -165,8 +170,12 @@ func (d *dryDeployment) volumeRemarks(svc *api.Service) []remark.Remark {
 	return remarks
 }
 
-// emptyStarts says which volumes of the new task t are not what its service has used so far.
-func (s *simulation) emptyStarts(after *store.Snapshot, svc *api.Service, t *api.Task) []string {
+// unexpectedVolumeWarnings warns of each volume of the new task t that may not contain the data that the user expects:
+//   - The service's volume was discarded, so the task gets an empty volume or a new volume of that name.
+//   - A new replica shares the volume of another replica, or starts on another node without that replica's data.
+//   - The volume is an outdated copy from another swarm.
+//   - Another node has an unclaimed volume of the same name.
+func (s *simulation) unexpectedVolumeWarnings(after *store.Snapshot, svc *api.Service, t *api.Task) []string {
 	x := s.claims.before
 	n, _ := after.Nodes.Get(t.NodeId)
 	var warnings []string
