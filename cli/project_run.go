@@ -127,9 +127,6 @@ func isBuilt(files *compose.Stack, deployed *api.ServiceSpec) bool {
 	})
 }
 
-// idleMessage begins the message of a revision that deployIdle records.
-const idleMessage = "for 'swarmctl run "
-
 // deployIdle deploys one service with no replicas, unless that would change nothing.
 func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) error {
 	flags.load.noDeps = true
@@ -172,7 +169,8 @@ func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) er
 	}
 	running := everydayWait()
 	running.began = time.Now()
-	running.message = idleMessage + key + "'"
+	running.message = "for 'swarmctl run " + key + "'"
+	running.idle = true
 	return d.deploy(ctx, planned, running)
 }
 

@@ -30,8 +30,6 @@ var (
 	plainURL = regexp.MustCompile(`^https://[\w.:/%~@=?&+\[\]-]+$`)
 	// portTaken matches Docker's errors for a port that a program or another container has.
 	portTaken = regexp.MustCompile(`address already in use|port is already allocated`)
-	// portRefused matches the error of a plan that has found such a port.
-	portRefused = regexp.MustCompile(`already has ports? \d`)
 )
 
 func newProxyCommand(a *app) *cobra.Command {
@@ -78,7 +76,7 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 			"  x-skep: {site: shop.example.com, port: 8000}\n", escape.Argument(folder))
 		return nil
 	}
-	if portRefused.MatchString(failure.Error()) {
+	if client.IsPortRefusal(failure) {
 		return errors.Join(fmt.Errorf("%w\nThe proxy needs ports 80 and 443: free them, and run this command again", failure), removeFiles(created))
 	}
 	// A node without swarmd, or with an earlier one, does not say who has a port, so only the attempt finds that.

@@ -25,6 +25,8 @@ type deployFlags struct {
 	waitFlags
 	message    string
 	atomic, up bool
+	// idle is set for the deploy of a service without replicas that run needs.
+	idle bool
 	// backupChosen is set if the user has given --backup a value, and backupIsDefault if the plan has set backup instead.
 	backup, backupChosen, backupIsDefault bool
 	// backupIsRequired is set if the plan allows no deploy without that default backup.
@@ -45,7 +47,7 @@ func (f deployFlags) options() *skep.DeployOptions {
 
 // submission returns a new deploy of a request, with these flags.
 func (f deployFlags) submission(r *client.Request, plan *skep.StackPlan) client.Submission {
-	record := &skep.StackRecord{Id: rand.Text(), Message: f.message, Restores: r.Restores()}
+	record := &skep.StackRecord{Id: rand.Text(), Message: f.message, Restores: r.Restores(), Idle: f.idle}
 	return client.Submission{Request: r, Plan: plan, Record: record, Options: f.options()}
 }
 

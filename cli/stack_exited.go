@@ -5,16 +5,14 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/remark"
-	"skep/internal/workload/converge"
 )
-
-func hasExited(s *skep.DeployedService) bool { return s.Finished && s.Reason == converge.AllExited }
 
 // exitNotes names the services that have exited with status 0, unless they had done so in the previous deploy too, as
 // a script that seeds a database does. The exit is a warning only if it follows an update.
 func (w *deployWatch) exitNotes(ctx context.Context, d *skep.StackDeploy) []remark.Remark {
-	if !slices.ContainsFunc(d.Services, hasExited) {
+	if !slices.ContainsFunc(d.Services, deploy.HasExited) {
 		return nil
 	}
 	previous := lastSuccess(w.storedDeploys(ctx, w.stack), func(o *skep.StackDeploy) bool {
@@ -22,11 +20,11 @@ func (w *deployWatch) exitNotes(ctx context.Context, d *skep.StackDeploy) []rema
 	})
 	exitedBefore := map[string]bool{}
 	for _, s := range previous.GetServices() {
-		exitedBefore[s.Name] = hasExited(s)
+		exitedBefore[s.Name] = deploy.HasExited(s)
 	}
 	var notes []remark.Remark
 	for _, s := range d.Services {
-		if hasExited(s) && !exitedBefore[s.Name] {
+		if deploy.HasExited(s) && !exitedBefore[s.Name] {
 			note := remark.AboutService(remark.Exited, s.Name, s.Reason)
 			if s.Action != skep.StackChange_UPDATE {
 				note.Severity = remark.Note

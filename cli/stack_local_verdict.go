@@ -2,7 +2,6 @@ package cli
 
 import (
 	"slices"
-	"strings"
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
@@ -30,7 +29,7 @@ func hasWorked(stack *client.Facts) (bool, error) {
 		return true, nil
 	}
 	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool {
-		return r.Outcome == skep.StackRevision_SUCCEEDED && !strings.HasPrefix(r.Message, idleMessage)
+		return r.Outcome == skep.StackRevision_SUCCEEDED && !client.IsIdle(r)
 	}), nil
 }
 

@@ -97,7 +97,7 @@ func (m *noteMemory) repeats(subject, text string) bool { return m.known[m.remem
 // remember adds a note to those that the deploy stores, and returns its hash.
 func (m *noteMemory) remember(subject, text string) uint64 {
 	hash := fnv.New64a()
-	fmt.Fprintf(hash, "%s\x00%s", subject, text)
+	fmt.Fprintf(hash, "%s\x00%s", subject, remark.Identity(text))
 	if len(m.current) < maxNoteHashes {
 		m.current = append(m.current, hash.Sum64())
 	}

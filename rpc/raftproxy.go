@@ -214,7 +214,7 @@ func (s *server) invoke(ctx context.Context, f *forward, m *method, req, resp an
 // safeToRetry reports whether the request had no effect and may succeed soon: the error
 // suggests a short retry delay, or comes from a manager that is not the leader.
 func safeToRetry(err error) bool {
-	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && state.NotLeader(st.Message()) {
+	if isNotLeader(err) {
 		return true
 	}
 	delay, advised := model.RetryAfter(err)

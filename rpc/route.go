@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/internal/feature"
-	"skep/internal/state"
 	"skep/model"
 )
 
@@ -66,8 +65,7 @@ func (s *server) toLeader(ctx context.Context, id Identity) (*forward, error) {
 	// Never forward twice, even for a manager missing from the local store: the request would
 	// lose its original identity. Non-managers do not forward and cannot cause a loop.
 	if md, ok := metadata.FromIncomingContext(ctx); ok && isForwarded(md) && id.byManager {
-		return nil, model.Errorf(model.Exhausted, "the request was %s: the leader is manager %s at %s; try again",
-			state.NotLeaderPhrase, leader.NodeID, leader.Addr)
+		return nil, notLeaderError(leader.NodeID, leader.Addr)
 	}
 	f.leader = leader
 	_, f.changed = s.cfg.Leadership.Leader()

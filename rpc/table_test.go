@@ -29,7 +29,6 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/state"
 )
 
 // peerServices are the manager-to-manager services, which the socket does not serve.
@@ -239,7 +238,7 @@ func (c *caller) try(ctx context.Context, at int, m *method) string {
 		return "let in"
 	case st.Code() == codes.PermissionDenied:
 		return "denied"
-	case st.Code() == codes.ResourceExhausted && state.NotLeader(st.Message()):
+	case isNotLeader(err):
 		return "denied" // a follower rejects requests marked as already forwarded
 	case isTransportError(err):
 		return "no handshake"

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"skep/internal/state"
 )
 
 var (
@@ -31,9 +33,9 @@ type ExitError struct {
 
 func (e *ExitError) Error() string {
 	if e.Cause != nil {
-		return fmt.Sprintf("task: non-zero exit (%d): %v", e.Code, e.Cause)
+		return fmt.Sprintf("%s: %v", state.ExitError(e.Code), e.Cause)
 	}
-	return fmt.Sprintf("task: non-zero exit (%d)", e.Code)
+	return state.ExitError(e.Code)
 }
 
 func (e *ExitError) Unwrap() error { return e.Cause }

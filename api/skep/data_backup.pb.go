@@ -1594,9 +1594,11 @@ type DataBackup struct {
 	// Damage was found in the repository after the latest good backup, which may be affected.
 	Suspect bool `protobuf:"varint,42,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	// In a manifest: the ID of the latest good snapshot.
-	SnapshotId    string `protobuf:"bytes,23,opt,name=snapshot_id,json=snapshotId,proto3" json:"snapshot_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SnapshotId string `protobuf:"bytes,23,opt,name=snapshot_id,json=snapshotId,proto3" json:"snapshot_id,omitempty"`
+	// In a node's report, with error: the pause has reached its limit. Unset up to release 0.13.0.
+	PauseLimitReached bool `protobuf:"varint,440,opt,name=pause_limit_reached,json=pauseLimitReached,proto3" json:"pause_limit_reached,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *DataBackup) Reset() {
@@ -1816,6 +1818,13 @@ func (x *DataBackup) GetSnapshotId() string {
 		return x.SnapshotId
 	}
 	return ""
+}
+
+func (x *DataBackup) GetPauseLimitReached() bool {
+	if x != nil {
+		return x.PauseLimitReached
+	}
+	return false
 }
 
 type BackupSnapshot struct {
@@ -2986,7 +2995,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\vdeployed_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"deployedAt\x12\x18\n" +
 	"\adiffers\x18\x04 \x01(\bR\adiffers\x122\n" +
-	"\x15after_failed_rollback\x18\x05 \x01(\bR\x13afterFailedRollback\"\xcb\a\n" +
+	"\x15after_failed_rollback\x18\x05 \x01(\bR\x13afterFailedRollback\"\xfc\a\n" +
 	"\n" +
 	"DataBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -3020,7 +3029,8 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\awarning\x18\x16 \x01(\tR\awarning\x12\x18\n" +
 	"\asuspect\x18* \x01(\bR\asuspect\x12\x1f\n" +
 	"\vsnapshot_id\x18\x17 \x01(\tR\n" +
-	"snapshotId\x1a9\n" +
+	"snapshotId\x12/\n" +
+	"\x13pause_limit_reached\x18\xb8\x03 \x01(\bR\x11pauseLimitReached\x1a9\n" +
 	"\vStacksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +

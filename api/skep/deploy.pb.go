@@ -262,6 +262,65 @@ func (StackDeploy_SiteFailure) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_deploy_proto_rawDescGZIP(), []int{7, 3}
 }
 
+type DeployCause_Code int32
+
+const (
+	// The outcome says all that is known, as for a refusal, a conflict or a cancellation.
+	DeployCause_OTHER DeployCause_Code = 0
+	// A service has not converged, or was removed meanwhile.
+	DeployCause_SERVICE_FAILED DeployCause_Code = 1
+	DeployCause_SITE_BROKEN    DeployCause_Code = 2
+	// A node cannot get the image of a service.
+	DeployCause_PULL_FAILED DeployCause_Code = 3
+	// A site fails after an undo has left a service its new image, which may have converted unsaved data.
+	DeployCause_IMAGE_KEPT DeployCause_Code = 4
+)
+
+// Enum value maps for DeployCause_Code.
+var (
+	DeployCause_Code_name = map[int32]string{
+		0: "OTHER",
+		1: "SERVICE_FAILED",
+		2: "SITE_BROKEN",
+		3: "PULL_FAILED",
+		4: "IMAGE_KEPT",
+	}
+	DeployCause_Code_value = map[string]int32{
+		"OTHER":          0,
+		"SERVICE_FAILED": 1,
+		"SITE_BROKEN":    2,
+		"PULL_FAILED":    3,
+		"IMAGE_KEPT":     4,
+	}
+)
+
+func (x DeployCause_Code) Enum() *DeployCause_Code {
+	p := new(DeployCause_Code)
+	*p = x
+	return p
+}
+
+func (x DeployCause_Code) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DeployCause_Code) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_deploy_proto_enumTypes[4].Descriptor()
+}
+
+func (DeployCause_Code) Type() protoreflect.EnumType {
+	return &file_api_skep_deploy_proto_enumTypes[4]
+}
+
+func (x DeployCause_Code) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DeployCause_Code.Descriptor instead.
+func (DeployCause_Code) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8, 0}
+}
+
 // SpareReason is why an undo leaves a service its new image.
 type DeployedService_SpareReason int32
 
@@ -307,11 +366,11 @@ func (x DeployedService_SpareReason) String() string {
 }
 
 func (DeployedService_SpareReason) Descriptor() protoreflect.EnumDescriptor {
-	return file_api_skep_deploy_proto_enumTypes[4].Descriptor()
+	return file_api_skep_deploy_proto_enumTypes[5].Descriptor()
 }
 
 func (DeployedService_SpareReason) Type() protoreflect.EnumType {
-	return &file_api_skep_deploy_proto_enumTypes[4]
+	return &file_api_skep_deploy_proto_enumTypes[5]
 }
 
 func (x DeployedService_SpareReason) Number() protoreflect.EnumNumber {
@@ -320,7 +379,7 @@ func (x DeployedService_SpareReason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeployedService_SpareReason.Descriptor instead.
 func (DeployedService_SpareReason) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10, 0}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type OperateStackRequest struct {
@@ -783,7 +842,10 @@ type StackDeploy struct {
 	// Set for the deploy of an UnattendedUpdate, but not for its undo.
 	Unattended *UnattendedDeploy `protobuf:"bytes,300,opt,name=unattended,proto3" json:"unattended,omitempty"`
 	// Set if a site has failed it. Unset up to release 0.13.0.
-	SiteFailure   StackDeploy_SiteFailure `protobuf:"varint,310,opt,name=site_failure,json=siteFailure,proto3,enum=skep.v1.StackDeploy_SiteFailure" json:"site_failure,omitempty"`
+	SiteFailure StackDeploy_SiteFailure `protobuf:"varint,310,opt,name=site_failure,json=siteFailure,proto3,enum=skep.v1.StackDeploy_SiteFailure" json:"site_failure,omitempty"`
+	// The parts of cause. Unset up to release 0.13.0, whose leader can also change cause and keep this field. It therefore
+	// counts only while its text and next make up cause.
+	CauseParts    *DeployCause `protobuf:"bytes,440,opt,name=cause_parts,json=causeParts,proto3" json:"cause_parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1112,6 +1174,94 @@ func (x *StackDeploy) GetSiteFailure() StackDeploy_SiteFailure {
 	return StackDeploy_NO_SITE_FAILURE
 }
 
+func (x *StackDeploy) GetCauseParts() *DeployCause {
+	if x != nil {
+		return x.CauseParts
+	}
+	return nil
+}
+
+// DeployCause is what has led to the outcome of a deploy.
+type DeployCause struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Code  DeployCause_Code       `protobuf:"varint,1,opt,name=code,proto3,enum=skep.v1.DeployCause_Code" json:"code,omitempty"`
+	// The name of the service that text is about, if any. It differs from failed_service if it is a guest in its network.
+	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// One line.
+	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// The lines with the next steps.
+	Next string `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	// Those steps that still work once an undo has removed failed_service.
+	NextAfterRemoval string `protobuf:"bytes,5,opt,name=next_after_removal,json=nextAfterRemoval,proto3" json:"next_after_removal,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *DeployCause) Reset() {
+	*x = DeployCause{}
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeployCause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeployCause) ProtoMessage() {}
+
+func (x *DeployCause) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeployCause.ProtoReflect.Descriptor instead.
+func (*DeployCause) Descriptor() ([]byte, []int) {
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DeployCause) GetCode() DeployCause_Code {
+	if x != nil {
+		return x.Code
+	}
+	return DeployCause_OTHER
+}
+
+func (x *DeployCause) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *DeployCause) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *DeployCause) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *DeployCause) GetNextAfterRemoval() string {
+	if x != nil {
+		return x.NextAfterRemoval
+	}
+	return ""
+}
+
 // UnattendedDeploy is what the deploy of an UnattendedUpdate does beyond any other.
 type UnattendedDeploy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1129,7 +1279,7 @@ type UnattendedDeploy struct {
 
 func (x *UnattendedDeploy) Reset() {
 	*x = UnattendedDeploy{}
-	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1141,7 +1291,7 @@ func (x *UnattendedDeploy) String() string {
 func (*UnattendedDeploy) ProtoMessage() {}
 
 func (x *UnattendedDeploy) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[8]
+	mi := &file_api_skep_deploy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1154,7 +1304,7 @@ func (x *UnattendedDeploy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnattendedDeploy.ProtoReflect.Descriptor instead.
 func (*UnattendedDeploy) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnattendedDeploy) GetUpdated() []string {
@@ -1214,7 +1364,7 @@ type AwaitedSite struct {
 
 func (x *AwaitedSite) Reset() {
 	*x = AwaitedSite{}
-	mi := &file_api_skep_deploy_proto_msgTypes[9]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1376,7 @@ func (x *AwaitedSite) String() string {
 func (*AwaitedSite) ProtoMessage() {}
 
 func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[9]
+	mi := &file_api_skep_deploy_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1389,7 @@ func (x *AwaitedSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitedSite.ProtoReflect.Descriptor instead.
 func (*AwaitedSite) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AwaitedSite) GetService() string {
@@ -1371,13 +1521,16 @@ type DeployedService struct {
 	MayMigrate bool `protobuf:"varint,202,opt,name=may_migrate,json=mayMigrate,proto3" json:"may_migrate,omitempty"`
 	// In an undo: the services whose new third-party images keep it from being reverted, if they have written to their data.
 	UnsavedWriters []string `protobuf:"bytes,203,rep,name=unsaved_writers,json=unsavedWriters,proto3" json:"unsaved_writers,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A copy of reason, if that says that all tasks have exited with status 0. A leader of release 0.13.0 can change reason
+	// and keep this field, so it counts only while the two are equal.
+	AllExitedReason string `protobuf:"bytes,440,opt,name=all_exited_reason,json=allExitedReason,proto3" json:"all_exited_reason,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DeployedService) Reset() {
 	*x = DeployedService{}
-	mi := &file_api_skep_deploy_proto_msgTypes[10]
+	mi := &file_api_skep_deploy_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1542,7 @@ func (x *DeployedService) String() string {
 func (*DeployedService) ProtoMessage() {}
 
 func (x *DeployedService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[10]
+	mi := &file_api_skep_deploy_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1555,7 @@ func (x *DeployedService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployedService.ProtoReflect.Descriptor instead.
 func (*DeployedService) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeployedService) GetName() string {
@@ -1664,6 +1817,13 @@ func (x *DeployedService) GetUnsavedWriters() []string {
 	return nil
 }
 
+func (x *DeployedService) GetAllExitedReason() string {
+	if x != nil {
+		return x.AllExitedReason
+	}
+	return ""
+}
+
 type DeployFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*StackPart           `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1673,7 +1833,7 @@ type DeployFiles struct {
 
 func (x *DeployFiles) Reset() {
 	*x = DeployFiles{}
-	mi := &file_api_skep_deploy_proto_msgTypes[11]
+	mi := &file_api_skep_deploy_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1845,7 @@ func (x *DeployFiles) String() string {
 func (*DeployFiles) ProtoMessage() {}
 
 func (x *DeployFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[11]
+	mi := &file_api_skep_deploy_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1858,7 @@ func (x *DeployFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeployFiles.ProtoReflect.Descriptor instead.
 func (*DeployFiles) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeployFiles) GetParts() []*StackPart {
@@ -1729,7 +1889,7 @@ type ReturnPoint struct {
 
 func (x *ReturnPoint) Reset() {
 	*x = ReturnPoint{}
-	mi := &file_api_skep_deploy_proto_msgTypes[12]
+	mi := &file_api_skep_deploy_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1901,7 @@ func (x *ReturnPoint) String() string {
 func (*ReturnPoint) ProtoMessage() {}
 
 func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_deploy_proto_msgTypes[12]
+	mi := &file_api_skep_deploy_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1914,7 @@ func (x *ReturnPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnPoint.ProtoReflect.Descriptor instead.
 func (*ReturnPoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_deploy_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_deploy_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReturnPoint) GetStack() string {
@@ -1834,7 +1994,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xe5\x12\n" +
+	"\x14CancelDeployResponse\"\x9d\x13\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -1881,7 +2041,9 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\n" +
 	"unattended\x18\xac\x02 \x01(\v2\x19.skep.v1.UnattendedDeployR\n" +
 	"unattended\x12D\n" +
-	"\fsite_failure\x18\xb6\x02 \x01(\x0e2 .skep.v1.StackDeploy.SiteFailureR\vsiteFailure\x1a;\n" +
+	"\fsite_failure\x18\xb6\x02 \x01(\x0e2 .skep.v1.StackDeploy.SiteFailureR\vsiteFailure\x126\n" +
+	"\vcause_parts\x18\xb8\x03 \x01(\v2\x14.skep.v1.DeployCauseR\n" +
+	"causeParts\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -1922,7 +2084,20 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x0fNO_SITE_FAILURE\x10\x00\x12\x10\n" +
 	"\fWRONG_ANSWER\x10\x01\x12\r\n" +
 	"\tNO_ANSWER\x10\x02\x12\r\n" +
-	"\tNOT_ASKED\x10\x03\"\xc9\x01\n" +
+	"\tNOT_ASKED\x10\x03\"\x85\x02\n" +
+	"\vDeployCause\x12-\n" +
+	"\x04code\x18\x01 \x01(\x0e2\x19.skep.v1.DeployCause.CodeR\x04code\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x12\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\x12,\n" +
+	"\x12next_after_removal\x18\x05 \x01(\tR\x10nextAfterRemoval\"W\n" +
+	"\x04Code\x12\t\n" +
+	"\x05OTHER\x10\x00\x12\x12\n" +
+	"\x0eSERVICE_FAILED\x10\x01\x12\x0f\n" +
+	"\vSITE_BROKEN\x10\x02\x12\x0f\n" +
+	"\vPULL_FAILED\x10\x03\x12\x0e\n" +
+	"\n" +
+	"IMAGE_KEPT\x10\x04\"\xc9\x01\n" +
 	"\x10UnattendedDeploy\x12\x18\n" +
 	"\aupdated\x18\x01 \x03(\tR\aupdated\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\bR\x04held\x12\x1a\n" +
@@ -1937,7 +2112,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aforeign\x18\x05 \x01(\bR\aforeign\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x121\n" +
 	"\bbaseline\x18\a \x01(\v2\x15.skep.v1.SiteBaselineR\bbaseline\x12\x19\n" +
-	"\bnew_host\x18\b \x01(\bR\anewHost\"\xe7\v\n" +
+	"\bnew_host\x18\b \x01(\bR\anewHost\"\x94\f\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -1985,7 +2160,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\bown_code\x18\xc9\x01 \x01(\bR\aownCode\x12 \n" +
 	"\vmay_migrate\x18\xca\x01 \x01(\bR\n" +
 	"mayMigrate\x12(\n" +
-	"\x0funsaved_writers\x18\xcb\x01 \x03(\tR\x0eunsavedWriters\x1aA\n" +
+	"\x0funsaved_writers\x18\xcb\x01 \x03(\tR\x0eunsavedWriters\x12+\n" +
+	"\x11all_exited_reason\x18\xb8\x03 \x01(\tR\x0fallExitedReason\x1aA\n" +
 	"\x13WorkingClientsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -2031,96 +2207,100 @@ func file_api_skep_deploy_proto_rawDescGZIP() []byte {
 	return file_api_skep_deploy_proto_rawDescData
 }
 
-var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_api_skep_deploy_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_api_skep_deploy_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_api_skep_deploy_proto_goTypes = []any{
 	(StackDeploy_Phase)(0),           // 0: skep.v1.StackDeploy.Phase
 	(StackDeploy_Outcome)(0),         // 1: skep.v1.StackDeploy.Outcome
 	(StackDeploy_Operation)(0),       // 2: skep.v1.StackDeploy.Operation
 	(StackDeploy_SiteFailure)(0),     // 3: skep.v1.StackDeploy.SiteFailure
-	(DeployedService_SpareReason)(0), // 4: skep.v1.DeployedService.SpareReason
-	(*OperateStackRequest)(nil),      // 5: skep.v1.OperateStackRequest
-	(*ServicesOperation)(nil),        // 6: skep.v1.ServicesOperation
-	(*OperateStackResponse)(nil),     // 7: skep.v1.OperateStackResponse
-	(*ListDeploysRequest)(nil),       // 8: skep.v1.ListDeploysRequest
-	(*ListDeploysResponse)(nil),      // 9: skep.v1.ListDeploysResponse
-	(*CancelDeployRequest)(nil),      // 10: skep.v1.CancelDeployRequest
-	(*CancelDeployResponse)(nil),     // 11: skep.v1.CancelDeployResponse
-	(*StackDeploy)(nil),              // 12: skep.v1.StackDeploy
-	(*UnattendedDeploy)(nil),         // 13: skep.v1.UnattendedDeploy
-	(*AwaitedSite)(nil),              // 14: skep.v1.AwaitedSite
-	(*DeployedService)(nil),          // 15: skep.v1.DeployedService
-	(*DeployFiles)(nil),              // 16: skep.v1.DeployFiles
-	(*ReturnPoint)(nil),              // 17: skep.v1.ReturnPoint
-	nil,                              // 18: skep.v1.StackDeploy.UnprunedEntry
-	nil,                              // 19: skep.v1.StackDeploy.UsualDiskBytesEntry
-	nil,                              // 20: skep.v1.StackDeploy.FailingSitesEntry
-	nil,                              // 21: skep.v1.StackDeploy.LocalAddressesEntry
-	nil,                              // 22: skep.v1.DeployedService.WorkingClientsEntry
-	nil,                              // 23: skep.v1.DeployedService.EarlyExitsEntry
-	(*DeployOptions)(nil),            // 24: skep.v1.DeployOptions
-	(*DataRollback)(nil),             // 25: skep.v1.DataRollback
-	(*timestamppb.Timestamp)(nil),    // 26: google.protobuf.Timestamp
-	(*CallerMetadata)(nil),           // 27: skep.v1.CallerMetadata
-	(*StackChange)(nil),              // 28: skep.v1.StackChange
-	(*CheckedSite)(nil),              // 29: skep.v1.CheckedSite
-	(*SiteBaseline)(nil),             // 30: skep.v1.SiteBaseline
-	(StackChange_Action)(0),          // 31: skep.v1.StackChange.Action
-	(*Wait)(nil),                     // 32: skep.v1.Wait
-	(*StackPart)(nil),                // 33: skep.v1.StackPart
-	(*api.ServiceSpec)(nil),          // 34: docker.swarmkit.v1.ServiceSpec
-	(*api.TaskSpec)(nil),             // 35: docker.swarmkit.v1.TaskSpec
+	(DeployCause_Code)(0),            // 4: skep.v1.DeployCause.Code
+	(DeployedService_SpareReason)(0), // 5: skep.v1.DeployedService.SpareReason
+	(*OperateStackRequest)(nil),      // 6: skep.v1.OperateStackRequest
+	(*ServicesOperation)(nil),        // 7: skep.v1.ServicesOperation
+	(*OperateStackResponse)(nil),     // 8: skep.v1.OperateStackResponse
+	(*ListDeploysRequest)(nil),       // 9: skep.v1.ListDeploysRequest
+	(*ListDeploysResponse)(nil),      // 10: skep.v1.ListDeploysResponse
+	(*CancelDeployRequest)(nil),      // 11: skep.v1.CancelDeployRequest
+	(*CancelDeployResponse)(nil),     // 12: skep.v1.CancelDeployResponse
+	(*StackDeploy)(nil),              // 13: skep.v1.StackDeploy
+	(*DeployCause)(nil),              // 14: skep.v1.DeployCause
+	(*UnattendedDeploy)(nil),         // 15: skep.v1.UnattendedDeploy
+	(*AwaitedSite)(nil),              // 16: skep.v1.AwaitedSite
+	(*DeployedService)(nil),          // 17: skep.v1.DeployedService
+	(*DeployFiles)(nil),              // 18: skep.v1.DeployFiles
+	(*ReturnPoint)(nil),              // 19: skep.v1.ReturnPoint
+	nil,                              // 20: skep.v1.StackDeploy.UnprunedEntry
+	nil,                              // 21: skep.v1.StackDeploy.UsualDiskBytesEntry
+	nil,                              // 22: skep.v1.StackDeploy.FailingSitesEntry
+	nil,                              // 23: skep.v1.StackDeploy.LocalAddressesEntry
+	nil,                              // 24: skep.v1.DeployedService.WorkingClientsEntry
+	nil,                              // 25: skep.v1.DeployedService.EarlyExitsEntry
+	(*DeployOptions)(nil),            // 26: skep.v1.DeployOptions
+	(*DataRollback)(nil),             // 27: skep.v1.DataRollback
+	(*timestamppb.Timestamp)(nil),    // 28: google.protobuf.Timestamp
+	(*CallerMetadata)(nil),           // 29: skep.v1.CallerMetadata
+	(*StackChange)(nil),              // 30: skep.v1.StackChange
+	(*CheckedSite)(nil),              // 31: skep.v1.CheckedSite
+	(*SiteBaseline)(nil),             // 32: skep.v1.SiteBaseline
+	(StackChange_Action)(0),          // 33: skep.v1.StackChange.Action
+	(*Wait)(nil),                     // 34: skep.v1.Wait
+	(*StackPart)(nil),                // 35: skep.v1.StackPart
+	(*api.ServiceSpec)(nil),          // 36: docker.swarmkit.v1.ServiceSpec
+	(*api.TaskSpec)(nil),             // 37: docker.swarmkit.v1.TaskSpec
 }
 var file_api_skep_deploy_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.OperateStackRequest.operation:type_name -> skep.v1.StackDeploy.Operation
-	24, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
-	6,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
+	26, // 1: skep.v1.OperateStackRequest.options:type_name -> skep.v1.DeployOptions
+	7,  // 2: skep.v1.OperateStackRequest.selected:type_name -> skep.v1.ServicesOperation
 	2,  // 3: skep.v1.ServicesOperation.operation:type_name -> skep.v1.StackDeploy.Operation
-	12, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
-	25, // 5: skep.v1.ListDeploysResponse.data_rollback:type_name -> skep.v1.DataRollback
-	26, // 6: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
-	27, // 7: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
-	24, // 8: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
-	26, // 9: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
+	13, // 4: skep.v1.ListDeploysResponse.deploys:type_name -> skep.v1.StackDeploy
+	27, // 5: skep.v1.ListDeploysResponse.data_rollback:type_name -> skep.v1.DataRollback
+	28, // 6: skep.v1.StackDeploy.started_at:type_name -> google.protobuf.Timestamp
+	29, // 7: skep.v1.StackDeploy.caller:type_name -> skep.v1.CallerMetadata
+	26, // 8: skep.v1.StackDeploy.options:type_name -> skep.v1.DeployOptions
+	28, // 9: skep.v1.StackDeploy.deadline:type_name -> google.protobuf.Timestamp
 	0,  // 10: skep.v1.StackDeploy.phase:type_name -> skep.v1.StackDeploy.Phase
 	1,  // 11: skep.v1.StackDeploy.outcome:type_name -> skep.v1.StackDeploy.Outcome
-	15, // 12: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
-	18, // 13: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
-	28, // 14: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
+	17, // 12: skep.v1.StackDeploy.services:type_name -> skep.v1.DeployedService
+	20, // 13: skep.v1.StackDeploy.unpruned:type_name -> skep.v1.StackDeploy.UnprunedEntry
+	30, // 14: skep.v1.StackDeploy.changes:type_name -> skep.v1.StackChange
 	2,  // 15: skep.v1.StackDeploy.operation:type_name -> skep.v1.StackDeploy.Operation
-	14, // 16: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
-	29, // 17: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
-	19, // 18: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
-	26, // 19: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
-	26, // 20: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
-	20, // 21: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
-	21, // 22: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
-	13, // 23: skep.v1.StackDeploy.unattended:type_name -> skep.v1.UnattendedDeploy
+	16, // 16: skep.v1.StackDeploy.sites:type_name -> skep.v1.AwaitedSite
+	31, // 17: skep.v1.StackDeploy.checked_sites:type_name -> skep.v1.CheckedSite
+	21, // 18: skep.v1.StackDeploy.usual_disk_bytes:type_name -> skep.v1.StackDeploy.UsualDiskBytesEntry
+	28, // 19: skep.v1.StackDeploy.pruned_at:type_name -> google.protobuf.Timestamp
+	28, // 20: skep.v1.StackDeploy.paused_at:type_name -> google.protobuf.Timestamp
+	22, // 21: skep.v1.StackDeploy.failing_sites:type_name -> skep.v1.StackDeploy.FailingSitesEntry
+	23, // 22: skep.v1.StackDeploy.local_addresses:type_name -> skep.v1.StackDeploy.LocalAddressesEntry
+	15, // 23: skep.v1.StackDeploy.unattended:type_name -> skep.v1.UnattendedDeploy
 	3,  // 24: skep.v1.StackDeploy.site_failure:type_name -> skep.v1.StackDeploy.SiteFailure
-	26, // 25: skep.v1.UnattendedDeploy.watched_since:type_name -> google.protobuf.Timestamp
-	14, // 26: skep.v1.UnattendedDeploy.sites:type_name -> skep.v1.AwaitedSite
-	30, // 27: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
-	31, // 28: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
-	26, // 29: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
-	32, // 30: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
-	22, // 31: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
-	23, // 32: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
-	4,  // 33: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
-	33, // 34: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
-	34, // 35: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	34, // 36: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
-	35, // 37: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
-	8,  // 38: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
-	10, // 39: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
-	5,  // 40: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
-	9,  // 41: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
-	11, // 42: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
-	7,  // 43: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
-	41, // [41:44] is the sub-list for method output_type
-	38, // [38:41] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	14, // 25: skep.v1.StackDeploy.cause_parts:type_name -> skep.v1.DeployCause
+	4,  // 26: skep.v1.DeployCause.code:type_name -> skep.v1.DeployCause.Code
+	28, // 27: skep.v1.UnattendedDeploy.watched_since:type_name -> google.protobuf.Timestamp
+	16, // 28: skep.v1.UnattendedDeploy.sites:type_name -> skep.v1.AwaitedSite
+	32, // 29: skep.v1.AwaitedSite.baseline:type_name -> skep.v1.SiteBaseline
+	33, // 30: skep.v1.DeployedService.action:type_name -> skep.v1.StackChange.Action
+	28, // 31: skep.v1.DeployedService.written_at:type_name -> google.protobuf.Timestamp
+	34, // 32: skep.v1.DeployedService.wait:type_name -> skep.v1.Wait
+	24, // 33: skep.v1.DeployedService.working_clients:type_name -> skep.v1.DeployedService.WorkingClientsEntry
+	25, // 34: skep.v1.DeployedService.early_exits:type_name -> skep.v1.DeployedService.EarlyExitsEntry
+	5,  // 35: skep.v1.DeployedService.spare_reason:type_name -> skep.v1.DeployedService.SpareReason
+	35, // 36: skep.v1.DeployFiles.parts:type_name -> skep.v1.StackPart
+	36, // 37: skep.v1.ReturnPoint.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	36, // 38: skep.v1.ReturnPoint.written:type_name -> docker.swarmkit.v1.ServiceSpec
+	37, // 39: skep.v1.ReturnPoint.superseded:type_name -> docker.swarmkit.v1.TaskSpec
+	9,  // 40: skep.v1.Deploys.ListDeploys:input_type -> skep.v1.ListDeploysRequest
+	11, // 41: skep.v1.Deploys.CancelDeploy:input_type -> skep.v1.CancelDeployRequest
+	6,  // 42: skep.v1.StackOperations.OperateStack:input_type -> skep.v1.OperateStackRequest
+	10, // 43: skep.v1.Deploys.ListDeploys:output_type -> skep.v1.ListDeploysResponse
+	12, // 44: skep.v1.Deploys.CancelDeploy:output_type -> skep.v1.CancelDeployResponse
+	8,  // 45: skep.v1.StackOperations.OperateStack:output_type -> skep.v1.OperateStackResponse
+	43, // [43:46] is the sub-list for method output_type
+	40, // [40:43] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_deploy_proto_init() }
@@ -2138,8 +2318,8 @@ func file_api_skep_deploy_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_deploy_proto_rawDesc), len(file_api_skep_deploy_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   19,
+			NumEnums:      6,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

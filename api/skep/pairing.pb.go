@@ -387,8 +387,10 @@ type ReportEngineRequest struct {
 	Problem string `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
 	// The problem is that the engine uses another address than the caller is configured with.
 	AddressMismatch bool `protobuf:"varint,10,opt,name=address_mismatch,json=addressMismatch,proto3" json:"address_mismatch,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The kind of the problem: "hangs", "no-address", or "" for any other. Unset up to release 0.13.0.
+	ProblemCode   string `protobuf:"bytes,440,opt,name=problem_code,json=problemCode,proto3" json:"problem_code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportEngineRequest) Reset() {
@@ -433,6 +435,13 @@ func (x *ReportEngineRequest) GetAddressMismatch() bool {
 		return x.AddressMismatch
 	}
 	return false
+}
+
+func (x *ReportEngineRequest) GetProblemCode() string {
+	if x != nil {
+		return x.ProblemCode
+	}
+	return ""
 }
 
 type ReportEngineResponse struct {
@@ -501,11 +510,12 @@ const file_api_skep_pairing_proto_rawDesc = "" +
 	"\fPairResponse\x12\x16\n" +
 	"\x06paired\x18\x01 \x01(\bR\x06paired\"\x0f\n" +
 	"\rUnpairRequest\"\x10\n" +
-	"\x0eUnpairResponse\"Z\n" +
+	"\x0eUnpairResponse\"~\n" +
 	"\x13ReportEngineRequest\x12\x18\n" +
 	"\aproblem\x18\x01 \x01(\tR\aproblem\x12)\n" +
 	"\x10address_mismatch\x18\n" +
-	" \x01(\bR\x0faddressMismatch\"\x16\n" +
+	" \x01(\bR\x0faddressMismatch\x12\"\n" +
+	"\fproblem_code\x18\xb8\x03 \x01(\tR\vproblemCode\"\x16\n" +
 	"\x14ReportEngineResponse2\xa4\x03\n" +
 	"\aPairing\x12m\n" +
 	"\vEngineToken\x12\x1b.skep.v1.EngineTokenRequest\x1a\x1c.skep.v1.EngineTokenResponse\"#ʮ\xee\x98\x02\x1d\n" +

@@ -276,7 +276,9 @@ type JobRun struct {
 	Times uint64 `protobuf:"varint,7,opt,name=times,proto3" json:"times,omitempty"`
 	Error string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
 	// The run's tasks, oldest first. They are not part of the stored payload.
-	TaskIds       []string `protobuf:"bytes,9,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	TaskIds []string `protobuf:"bytes,9,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	// With FAILED, for a backup: a user has stopped it. Unset up to release 0.13.0.
+	Stopped       bool `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -372,6 +374,13 @@ func (x *JobRun) GetTaskIds() []string {
 		return x.TaskIds
 	}
 	return nil
+}
+
+func (x *JobRun) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 type ListSchedulesRequest struct {
@@ -754,7 +763,7 @@ const file_api_skep_schedule_proto_rawDesc = "" +
 	"\x02OK\x10\x00\x12\n" +
 	"\n" +
 	"\x06FAILED\x10\x01\x12\v\n" +
-	"\aOVERDUE\x10\x02\"\xd1\x03\n" +
+	"\aOVERDUE\x10\x02\"\xeb\x03\n" +
 	"\x06JobRun\x12.\n" +
 	"\x06result\x18\x01 \x01(\x0e2\x16.skep.v1.JobRun.ResultR\x06result\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12=\n" +
@@ -765,7 +774,9 @@ const file_api_skep_schedule_proto_rawDesc = "" +
 	"\vcompletions\x18\x06 \x01(\x04R\vcompletions\x12\x14\n" +
 	"\x05times\x18\a \x01(\x04R\x05times\x12\x14\n" +
 	"\x05error\x18\b \x01(\tR\x05error\x12\x19\n" +
-	"\btask_ids\x18\t \x03(\tR\ataskIds\"e\n" +
+	"\btask_ids\x18\t \x03(\tR\ataskIds\x12\x18\n" +
+	"\astopped\x18\n" +
+	" \x01(\bR\astopped\"e\n" +
 	"\x06Result\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\r\n" +

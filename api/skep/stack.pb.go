@@ -1138,7 +1138,9 @@ type StackRecord struct {
 	// At most 500 bytes.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The revision that a rollback restores, or 0 if it restores a state that no revision has.
-	Restores      uint64 `protobuf:"varint,3,opt,name=restores,proto3" json:"restores,omitempty"`
+	Restores uint64 `protobuf:"varint,3,opt,name=restores,proto3" json:"restores,omitempty"`
+	// As in a StackRevision.
+	Idle          bool `protobuf:"varint,4,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1192,6 +1194,13 @@ func (x *StackRecord) GetRestores() uint64 {
 		return x.Restores
 	}
 	return 0
+}
+
+func (x *StackRecord) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
 }
 
 type StackService struct {
@@ -2111,8 +2120,10 @@ type StackProblem struct {
 	Message string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// The problem ends with "docker compose down". It does not make the rest of the plan incomplete.
 	UntilComposeStops bool `protobuf:"varint,4,opt,name=until_compose_stops,json=untilComposeStops,proto3" json:"until_compose_stops,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// A program or a container has a port that the service publishes. Unset up to release 0.13.0.
+	PortTaken     bool `protobuf:"varint,5,opt,name=port_taken,json=portTaken,proto3" json:"port_taken,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackProblem) Reset() {
@@ -2169,6 +2180,13 @@ func (x *StackProblem) GetMessage() string {
 func (x *StackProblem) GetUntilComposeStops() bool {
 	if x != nil {
 		return x.UntilComposeStops
+	}
+	return false
+}
+
+func (x *StackProblem) GetPortTaken() bool {
+	if x != nil {
+		return x.PortTaken
 	}
 	return false
 }
@@ -2872,11 +2890,12 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bREQUIRED\x10\x01\x12\f\n" +
 	"\bOPTIONAL\x10\x02\x12\f\n" +
 	"\bDECLINED\x10\x03B\x0f\n" +
-	"\r_has_override\"S\n" +
+	"\r_has_override\"g\n" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xc5\t\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\x12\x12\n" +
+	"\x04idle\x18\x04 \x01(\bR\x04idle\"\xc5\t\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2973,12 +2992,14 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fWaitingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
-	"\t_recorded\"\x80\x01\n" +
+	"\t_recorded\"\x9f\x01\n" +
 	"\fStackProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12.\n" +
-	"\x13until_compose_stops\x18\x04 \x01(\bR\x11untilComposeStops\"\x9e\x05\n" +
+	"\x13until_compose_stops\x18\x04 \x01(\bR\x11untilComposeStops\x12\x1d\n" +
+	"\n" +
+	"port_taken\x18\x05 \x01(\bR\tportTaken\"\x9e\x05\n" +
 	"\vStackChange\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +

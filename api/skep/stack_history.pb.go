@@ -109,8 +109,11 @@ type StackRevision struct {
 	// What the services without a digest were running when the next revision was added: only service, tag and digests.
 	// Responses omit it. Unset up to release 0.13.0.
 	UnpinnedImages []*ImageUse `protobuf:"bytes,310,rep,name=unpinned_images,json=unpinnedImages,proto3" json:"unpinned_images,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// 'swarmctl run' has deployed a service without replicas, so a success does not show that the stack works.
+	// Unset up to release 0.13.0.
+	Idle          bool `protobuf:"varint,440,opt,name=idle,proto3" json:"idle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackRevision) Reset() {
@@ -267,6 +270,13 @@ func (x *StackRevision) GetUnpinnedImages() []*ImageUse {
 		return x.UnpinnedImages
 	}
 	return nil
+}
+
+func (x *StackRevision) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
 }
 
 type ListStackRevisionsRequest struct {
@@ -970,7 +980,7 @@ var File_api_skep_stack_history_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1bapi/skep/auto_updates.proto\x1a\x1capi/skep/image_history.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\a\n" +
+	"\x1capi/skep/stack_history.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1bapi/skep/auto_updates.proto\x1a\x1capi/skep/image_history.proto\x1a\x14api/skep/stack.proto\x1a\x0fapi/specs.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfd\a\n" +
 	"\rStackRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -989,7 +999,8 @@ const file_api_skep_stack_history_proto_rawDesc = "" +
 	"\x18saved_for_deploy_user_at\x18\xae\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x14savedForDeployUserAt\x12$\n" +
 	"\x0esaved_own_data\x18  \x01(\bR\fsavedOwnData\x12&\n" +
 	"\x0fkept_for_backup\x18! \x01(\bR\rkeptForBackup\x12;\n" +
-	"\x0funpinned_images\x18\xb6\x02 \x03(\v2\x11.skep.v1.ImageUseR\x0eunpinnedImages\x1aE\n" +
+	"\x0funpinned_images\x18\xb6\x02 \x03(\v2\x11.skep.v1.ImageUseR\x0eunpinnedImages\x12\x13\n" +
+	"\x04idle\x18\xb8\x03 \x01(\bR\x04idle\x1aE\n" +
 	"\x17LacksStartIntervalEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"4\n" +

@@ -139,8 +139,15 @@ func GrantCommand(user string, grants ...Grant) string {
 	return strings.Join(words, " ")
 }
 
-// GrantAdvice separates the reason for a denial from the command that lifts it, which ends the message.
-const GrantAdvice = "; an admin can run: "
+// grantAdvice separates the reason for a denial from the command that lifts it, which ends the message.
+const grantAdvice = "; an admin can run: "
+
+// CutGrantAdvice splits a text before the advice that [Caller.DenyWithout] has added, if any. Docker's errors and
+// statuses quote a denial, and have no field for that advice.
+func CutGrantAdvice(text string) (reason, advice string) {
+	reason, _, _ = strings.Cut(text, grantAdvice)
+	return reason, text[len(reason):]
+}
 
 // DenyWithout is like Deny, and adds the command that gives c the missing grants.
 func (c *Caller) DenyWithout(reason string, missing ...Grant) error {
@@ -148,7 +155,7 @@ func (c *Caller) DenyWithout(reason string, missing ...Grant) error {
 	if len(missing) == 0 {
 		return c.Deny("%s", reason)
 	}
-	return c.Deny("%s", reason+GrantAdvice+GrantCommand(c.Name, missing...))
+	return c.Deny("%s", reason+grantAdvice+GrantCommand(c.Name, missing...))
 }
 
 // Require denies something that needs one grant.

@@ -565,7 +565,7 @@ func membership() []Feature {
 			state.PairHeldLabel, state.PairEngineSocketLabel, state.PairAPISocketLabel, state.PairAPISocketIDLabel,
 			state.PairMismatchLabel, state.PairReadSocketLabel, state.PairReadSocketIDLabel, state.PairImagesLabel,
 			state.PairLoopbackLabel, state.PairNoImagesLabel, state.PairCopiesLabel, state.PairOpenPortsLabel,
-			state.PairOnlyManagerLabel,
+			state.PairOnlyManagerLabel, state.PairProblemCodeLabel,
 			state.PairStoppingLabel, state.PairNeedsMetLabel, state.PairNeedsMissingLabel,
 		},
 		Trial: RefusedInTrial, Revert: ConvertedOnRevert,

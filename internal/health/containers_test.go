@@ -132,7 +132,7 @@ func TestTasksOfAHangingEngineAreUnknown(t *testing.T) {
 	w := newWorld(t)
 	w.startWeb("replicas=1")
 	w.run("wait 1m")
-	w.pair("ad", "a", pair.Record{Problem: pair.HangProblem})
+	w.pair("ad", "a", pair.Record{Problem: "it hangs", ProblemCode: pair.ProblemHangs})
 	e := explain.New(w.Cluster.Now(), w.Store.Read()).Service(w.web())
 	if e.Verdict != "0/1 tasks running, 1 unknown." || e.Convergence.Reason != "web.1: the Docker Engine of node a does not respond" {
 		t.Errorf("got %v", e)

@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"net"
-	"strings"
 
 	"skep/api"
 	"skep/internal/observe/problem"
@@ -65,7 +64,7 @@ func mismatchCause(m pair.Machine) string {
 
 // awaitsAddress reports whether m has booted without an address, and has not got one since.
 func awaitsAddress(m pair.Machine) bool {
-	return m.AddressMismatch() && !isDown(m.Swarmd) && strings.HasPrefix(m.Problem(), problem.NoAddress)
+	return m.AddressMismatch() && !isDown(m.Swarmd) && m.ProblemCode() == pair.ProblemNoAddress
 }
 
 func (h *check) withoutAddress(kind problem.Kind, m pair.Machine) finding {

@@ -222,7 +222,7 @@ var courses = map[problem.Kind]course{
 		end: paired(pair.Record{}),
 	},
 	problem.EngineHangs: {
-		start: step{paired(pair.Record{Problem: pair.HangProblem}),
+		start: step{paired(pair.Record{Problem: "the Docker Engine accepts requests, but does not answer"}),
 			"the Docker Engine of node a does not respond", "whether its tasks run", "'systemctl restart containerd docker'"},
 		end: paired(pair.Record{}),
 	},

@@ -128,7 +128,7 @@ func TestDownNodeNamesAChangeOfAddress(t *testing.T) {
 
 func TestEngineThatIsDownOverItsAddressIsOneProblem(t *testing.T) {
 	t.Parallel()
-	for _, reason := range []string{"it joined as 10.0.1.1", problem.NoAddress + " 10.0.1.1"} {
+	for _, reason := range []string{"it joined as 10.0.1.1", "the machine has started without its address 10.0.1.1"} {
 		w := newWorld(t)
 		w.managers(1)
 		w.pair("ad", "a", pair.Record{Problem: reason, AddressMismatch: true})
@@ -149,7 +149,7 @@ func TestMachineWithoutAnAddressOnlyHasToWait(t *testing.T) {
 	for _, engineDown := range []bool{false, true} {
 		w := newWorld(t)
 		w.managers(1)
-		w.pair("ad", "a", pair.Record{Problem: problem.NoAddress + " 10.0.1.1", AddressMismatch: true})
+		w.pair("ad", "a", pair.Record{Problem: "the machine has started without its address 10.0.1.1", AddressMismatch: true})
 		if engineDown {
 			w.run("node a state=down")
 		}

@@ -85,6 +85,7 @@ const (
 	PairReadSocketLabel   = PairLabelPrefix + "read-socket"
 	PairReadSocketIDLabel = PairLabelPrefix + "read-socket-id"
 	PairImagesLabel       = PairLabelPrefix + "images"
+	PairProblemCodeLabel  = PairLabelPrefix + "problem-code"
 	PairMismatchLabel     = PairLabelPrefix + "address-mismatch"
 	PairLoopbackLabel     = PairLabelPrefix + "loopback"
 	PairNoImagesLabel     = PairLabelPrefix + "images-problem"
@@ -213,7 +214,7 @@ func LabelsOn(object Object) []string {
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,
 			PairEngineSocketLabel, PairAPISocketLabel, PairAPISocketIDLabel, PairMismatchLabel,
 			PairReadSocketLabel, PairReadSocketIDLabel, PairImagesLabel, PairLoopbackLabel, PairNoImagesLabel, PairCopiesLabel,
-			PairOpenPortsLabel, PairOnlyManagerLabel, PairStoppingLabel, PairNeedsMetLabel, PairNeedsMissingLabel,
+			PairOpenPortsLabel, PairOnlyManagerLabel, PairStoppingLabel, PairNeedsMetLabel, PairNeedsMissingLabel, PairProblemCodeLabel,
 		}
 	case OnEngine:
 		return []string{ProcessLimitsLabel, ProcessSecretsLabel}

@@ -18,17 +18,28 @@ func DemotionWaitsMessage(cause string) string { return demotionWaits + cause }
 // DemotionWaits reports whether a node's status says that its demotion is blocked.
 func DemotionWaits(s *api.NodeStatus) bool { return strings.HasPrefix(s.GetMessage(), demotionWaits) }
 
+// NoFreeAddress begins the error of a task that gets no address on a full network.
+func NoFreeAddress(network string) string { return "network " + network + " has no free address" }
+
+// AwaitsFreeAddress reports whether the error of t begins with [NoFreeAddress].
+func AwaitsFreeAddress(t *api.Task, network string) bool {
+	return strings.HasPrefix(t.GetStatus().GetErr(), NoFreeAddress(network))
+}
+
+const nonZeroExit = "task: non-zero exit"
+
+// ExitError begins the error of a task whose program has exited. Docker's agent uses the same words.
+func ExitError(code int) string { return nonZeroExit + " (" + strconv.Itoa(code) + ")" }
+
+// ExitedWithError reports whether the error of t begins with [ExitError]. A task also fails if its container does not
+// start, or is missing, and each agent has its own words for that.
+func ExitedWithError(t *api.Task) bool { return strings.HasPrefix(t.GetStatus().GetErr(), nonZeroExit) }
+
 // MemberRemovedMessage is the message of the NotFound error that a removed raft member receives.
 const MemberRemovedMessage = "raft: member was removed from the cluster"
 
 // MemberRemoved reports whether the message of a NotFound error says that the caller was removed from raft.
 func MemberRemoved(message string) bool { return message == MemberRemovedMessage }
-
-// NotLeaderPhrase is part of the error for a request that was forwarded to a manager other than the leader.
-const NotLeaderPhrase = "passed on to a manager that does not lead"
-
-// NotLeader reports whether an error message contains NotLeaderPhrase.
-func NotLeader(message string) bool { return strings.Contains(message, NotLeaderPhrase) }
 
 // VariablePhrase precedes the variable's name in an error that may quote part of its value. Container
 // runtimes use the same words.

@@ -42,3 +42,28 @@ func PlainUpdateMessage(message string, t *api.Task) string {
 	}
 	return dueToTask.ReplaceAllLiteralString(message, cause)
 }
+
+const (
+	because     = "because "
+	becauseTask = because + "task "
+)
+
+// DueToLateTask returns the reason for which an update ends because a task is late. what follows the task's ID.
+func DueToLateTask(taskID, what string) string { return becauseTask + taskID + " " + what }
+
+// BlamesLateTask reports whether an update has ended with [DueToLateTask] for a task.
+func BlamesLateTask(status *api.UpdateStatus, taskID string) bool {
+	return strings.Contains(status.GetMessage(), DueToLateTask(taskID, ""))
+}
+
+// DueToProblem returns the reason for which an update ends without a failed task.
+func DueToProblem(problem string) string { return because + problem }
+
+// ProblemOfUpdate returns the problem of an update that has ended with [DueToProblem].
+func ProblemOfUpdate(status *api.UpdateStatus) (problem string, found bool) {
+	_, problem, found = strings.Cut(status.GetMessage(), " "+because)
+	if !found || strings.HasPrefix(because+problem, becauseTask) {
+		return "", false
+	}
+	return problem, true
+}

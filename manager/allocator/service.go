@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/workload/fit"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -258,7 +258,7 @@ func (p *planner) addresses(n *api.Network, o store.Object, requested []string, 
 		if hasFamily && !done[family] {
 			return nil, blockedOn(anyAddressQueue(n.GetId()),
 				"%s: %s is full (capacity %d); "+
-					"stop tasks that are on it, or use a network with a larger subnet", fit.NoFreeAddress(name), subnetText(subnets), size)
+					"stop tasks that are on it, or use a network with a larger subnet", state.NoFreeAddress(name), subnetText(subnets), size)
 		}
 	}
 	return got, nil

@@ -1,8 +1,6 @@
 package orchestrator
 
 import (
-	"strings"
-
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/workload/converge"
@@ -27,9 +25,6 @@ func refusedForAnswer(t *api.Task) bool {
 	return w.Refused && w.For == state.ForAnswer
 }
 
-// becauseLate begins the reason for which a late task fails an update. Docker's status has no field for that task.
-func becauseLate(t *api.Task) string { return "because task " + t.GetId() + " " }
-
 // resumeForLateTask resumes a project's update once the task that paused it is ready. The service would otherwise keep
 // a rollback target that is older than its data.
 func (p *planner) resumeForLateTask(svc *api.Service) {
@@ -39,7 +34,7 @@ func (p *planner) resumeForLateTask(svc *api.Service) {
 	}
 	for t := range p.s.TasksOf(svc.GetId()) {
 		isReady := wanted(t) && readinessOf(t) == readyConfirmed
-		if isReady && strings.Contains(svc.GetUpdateStatus().GetMessage(), becauseLate(t)) {
+		if isReady && state.BlamesLateTask(svc.GetUpdateStatus(), t.GetId()) {
 			p.setUpdateStatus(svc, resumed.GetState(), resumed.GetMessage())
 			return
 		}

@@ -1,8 +1,6 @@
 package orchestrator
 
 import (
-	"strings"
-
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/workload/taskhistory"
@@ -26,10 +24,6 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	}
 }
 
-// exitError begins the error of a task whose program has exited. A task also fails if its container does not start, or
-// is missing, and each agent has its own words for that.
-const exitError = "task: non-zero exit"
-
 // programFailed reports whether the program of t has run, and has exited with an error of its own accord. Compose
 // would have left it running after a failed check.
 func programFailed(svc *api.Service, t *api.Task) bool {
@@ -37,7 +31,7 @@ func programFailed(svc *api.Service, t *api.Task) bool {
 		return false
 	}
 	endedByCheck := state.Unhealthy(t) || state.WaitOf(t).EndedByLeader()
-	return !endedByCheck && strings.HasPrefix(t.GetStatus().GetErr(), exitError)
+	return !endedByCheck && state.ExitedWithError(t)
 }
 
 // shouldReplace reports whether t gets a replacement when it stops. An evicted job task does, unless

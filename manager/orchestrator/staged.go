@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/internal/state"
@@ -151,7 +150,7 @@ func (p *planner) holdsAddressOf(svc *api.Service, old, next *api.Task) bool {
 		return false
 	}
 	full := func(a *api.NetworkAttachment) bool {
-		return strings.HasPrefix(next.GetStatus().GetErr(), fit.NoFreeAddress(a.GetNetwork().GetSpec().GetAnnotations().GetName()))
+		return state.AwaitsFreeAddress(next, a.GetNetwork().GetSpec().GetAnnotations().GetName())
 	}
 	return slices.ContainsFunc(old.GetNetworks(), full) || hasStaticAddress(old) && p.holdsStaticAddress(svc)
 }

@@ -99,11 +99,11 @@ func (u *updater) step(k key) {
 		return
 	}
 	if problem := u.networkProblem(u.svc.GetSpec()); problem != "" && u.r.todo() > 0 {
-		u.pause("because " + problem) // no task may be stopped for one that cannot start
+		u.pause(state.DueToProblem(problem)) // no task may be stopped for one that cannot start
 		return
 	}
 	if problem := u.dataProblem(); problem != "" {
-		u.giveUp("because " + problem)
+		u.giveUp(state.DueToProblem(problem))
 		return
 	}
 	if batch := u.r.nextSlots(u.r.batchSize(now.busy)); len(batch) > 0 {
@@ -174,13 +174,13 @@ func (u *updater) replace(at slotID) {
 func (u *updater) fail(t *api.Task) {
 	reason := state.DueToTask + t.GetId()
 	if !ended(t) {
-		reason = becauseLate(t) + fmt.Sprintf("did not start within %s", stopdelay.StartDeadline(u.svc, t))
+		reason = state.DueToLateTask(t.GetId(), fmt.Sprintf("did not start within %s", stopdelay.StartDeadline(u.svc, t)))
 		if problem := t.GetStatus().GetErr(); fit.Staged(t) && problem != "" {
 			reason += ": " + problem // the task is about to be stopped, and then loses it
 		}
 	}
 	if w := state.WaitOf(t); w.Late && !ended(t) {
-		reason = becauseLate(t) + w.Failure
+		reason = state.DueToLateTask(t.GetId(), w.Failure)
 	}
 	if state.OutOfMemory(t) {
 		reason += ": " + state.ErrorOf(t)

@@ -2,7 +2,6 @@ package runs
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"skep/api/skep"
@@ -102,12 +101,6 @@ func pauseFailed(results []*skep.DataBackup) bool {
 	good := func(b *skep.DataBackup) bool { return b.Error == "" }
 	inconsistent := func(b *skep.DataBackup) bool { return b.Method == skep.BackupMethod_BACKUP_METHOD_INCONSISTENT }
 	return !slices.ContainsFunc(results, good) && slices.ContainsFunc(results, inconsistent)
-}
-
-// pauseExpired reads the error, because that is how the nodes of all releases report it.
-func pauseExpired(result *skep.DataBackup) bool {
-	return strings.HasPrefix(result.Error, "it could not be read within a pause of") ||
-		strings.HasPrefix(result.Error, "its changes could not be uploaded within a pause of")
 }
 
 // separate has the run save the groups of a failed batch apart, and counts a pause that has reached its limit.

@@ -16,9 +16,6 @@ import (
 	"skep/store/collection"
 )
 
-// stoppedByUser is the error of a run that 'backup stop' has ended.
-const stoppedByUser = "it was stopped"
-
 // GetBackupPlan implements skep.DataBackupsServer.
 func (l *Leader) GetBackupPlan(context.Context, *skep.GetBackupPlanRequest) (*skep.GetBackupPlanResponse, error) {
 	plan := coverage.Plan(l.Store.Read())
@@ -97,7 +94,8 @@ func (l *Leader) ControlBackups(ctx context.Context, r *skep.ControlBackupsReque
 			if running(plan) == nil {
 				return model.Errorf(model.NotFound, "no backup is running")
 			}
-			end(plan, stoppedByUser, tx.Now())
+			running(plan).Stopped = true
+			end(plan, "it was stopped", tx.Now())
 		case skep.ControlBackupsRequest_CHECK:
 			plan.CheckDue = timestamppb.New(tx.Now())
 		case skep.ControlBackupsRequest_CHECK_ALL:

@@ -100,7 +100,7 @@ func repeatable(plan *skep.BackupPlan) *skep.JobRun {
 		return nil
 	}
 	latest := runs[0]
-	if latest.Result != skep.JobRun_FAILED || latest.Error == stoppedByUser {
+	if latest.Result != skep.JobRun_FAILED || wasStopped(latest) {
 		return nil
 	}
 	attempts := slices.DeleteFunc(runs, func(run *skep.JobRun) bool { return !run.ScheduledAt.AsTime().Equal(latest.ScheduledAt.AsTime()) })

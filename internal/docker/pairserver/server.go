@@ -133,7 +133,7 @@ func (s *Server) Unpair(ctx context.Context, _ *skep.UnpairRequest) (*skep.Unpai
 
 // ReportEngine implements skep.PairingServer.
 func (s *Server) ReportEngine(ctx context.Context, r *skep.ReportEngineRequest) (*skep.ReportEngineResponse, error) {
-	if len(r.GetProblem()) > pair.MaxValueLen {
+	if max(len(r.GetProblem()), len(r.GetProblemCode())) > pair.MaxValueLen {
 		return nil, model.Errorf(model.Invalid, "the problem description is limited to %d bytes", pair.MaxValueLen)
 	}
 	return &skep.ReportEngineResponse{}, s.Store.Update(ctx, func(tx *store.Tx) error {
@@ -143,6 +143,7 @@ func (s *Server) ReportEngine(ctx context.Context, r *skep.ReportEngineRequest) 
 		}
 		record := pair.RecordOf(swarmd)
 		record.Problem, record.AddressMismatch = r.GetProblem(), r.GetAddressMismatch()
+		record.ProblemCode = pair.ProblemCode(r.GetProblemCode())
 		return tx.Update(pair.WithRecord(swarmd, record))
 	})
 }

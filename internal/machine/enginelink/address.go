@@ -8,13 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/observe/problem"
+	"skep/internal/state/pair"
 )
 
 // addressMismatchError reports an engine that joined with an address that no longer holds. An engine keeps its
 // addresses until it leaves the swarm.
 type addressMismatchError struct {
 	reason string
+	code   pair.ProblemCode
 	// restartFirst means that swarmd has no better address to give it.
 	restartFirst bool
 	// sinceStart means that the engine has started again since the machine last had the address, as after a boot.
@@ -43,7 +44,8 @@ func (l *Link) checkAddresses(ctx context.Context, m Membership, managerAddr str
 		}
 		isOffline := mismatch.restartFirst && l.Node.SourceTowards(lost) == ""
 		if isOffline && mismatch.sinceStart {
-			mismatch.reason = problem.NoAddress + " " + lost
+			mismatch.reason = "the machine has started without its address " + lost
+			mismatch.code = pair.ProblemNoAddress
 		}
 		return mismatch
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/observe/problem"
+	"skep/internal/state/pair"
 )
 
 // machineAt has moved from 192.0.2.9 to 192.0.2.1, where the only manager is.
@@ -106,7 +106,7 @@ func TestBootWithoutAnAddress(t *testing.T) {
 	} {
 		m := Membership{stored: storedMembership{LocalAddr: c.lost, writtenAt: c.started}}
 		err := link.checkAddresses(t.Context(), m, c.lost+":4242")
-		if err == nil || strings.HasPrefix(err.Error(), problem.NoAddress) != c.want {
+		if err == nil || (codeOfProblem(err) == pair.ProblemNoAddress) != c.want {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

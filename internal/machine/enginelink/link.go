@@ -19,6 +19,7 @@ import (
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/localengine"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/sys/backoff"
 )
 
@@ -158,7 +159,7 @@ func (l *Link) check(ctx context.Context) bool {
 	l.log(ctx, problem)
 	if l.reported == nil || *l.reported != problem {
 		l.reported = nil
-		report := &skep.ReportEngineRequest{Problem: problem, AddressMismatch: mismatch}
+		report := &skep.ReportEngineRequest{Problem: problem, ProblemCode: string(codeOfProblem(err)), AddressMismatch: mismatch}
 		if _, err := leader.ReportEngine(ctx, report); err != nil {
 			return false
 		}
@@ -331,4 +332,13 @@ func describeProblem(err error) string {
 		return "the managers do not support --engine yet: upgrade all of them"
 	}
 	return localengine.DescribeError(err)
+}
+
+// codeOfProblem returns the kind of an error of sync, or "".
+func codeOfProblem(err error) pair.ProblemCode {
+	if errors.Is(err, localengine.ErrHangs) {
+		return pair.ProblemHangs
+	}
+	mismatch, _ := errors.AsType[addressMismatchError](err)
+	return mismatch.code
 }

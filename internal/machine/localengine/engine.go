@@ -28,7 +28,7 @@ const InfoTimeout = 10 * time.Second
 const DetailTimeout = time.Second
 
 // ErrHangs is the error of an engine that accepts a request but does not answer.
-var ErrHangs = errors.New(pair.HangProblem)
+var ErrHangs = errors.New("the Docker Engine accepts requests, but does not answer")
 
 // Engine is a client for a Docker Engine's unix socket.
 type Engine struct {

@@ -69,6 +69,7 @@ func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep
 		result := &skep.DataBackup{Id: p.Id, Method: p.method, SizeBytes: p.saved.Bytes, Files: &p.saved.Files, PausedSeconds: p.paused.Seconds()}
 		if p.err != nil {
 			result.Error = strings.ToValidUTF8(p.err.Error(), "?")
+			_, result.PauseLimitReached = errors.AsType[overrunError](p.err)
 		}
 		results = append(results, result)
 	}
@@ -213,7 +214,7 @@ func (w *Worker) savePaused(
 	running, err = w.runningWriters(ctx, data)
 	switch paused, ended := hold.release(); {
 	case errors.Is(ended, errPauseExpired):
-		return passes, paused, overrun(passes, limit)
+		return passes, paused, overrunError{overrun(passes, limit)}
 	case ended != nil:
 		return passes, paused, ended
 	case len(running) > 0:
@@ -227,7 +228,10 @@ func (w *Worker) savePaused(
 	}
 }
 
-// overrun returns the error for a pause that has reached its limit. The leader recognizes how each of them starts.
+// overrunError means that a pause has reached its limit.
+type overrunError struct{ error }
+
+// overrun describes such a pause. A leader of release 0.13.0 recognizes how each of the errors starts.
 func overrun(passes []pass, limit time.Duration) error {
 	remedies := fmt.Sprintf("raise the service label %s, have %s store a dump instead, or accept such snapshots with %s=%s",
 		state.BackupPauseLabel, state.BackupCommandLabel, state.BackupLabel, state.BackupLive)

@@ -93,6 +93,6 @@ func (c candidate) failure(w state.Wait, r reading) string {
 	if c.server.OnlyThroughTaskList(c.s) && !newVersionServes {
 		visitors = "no visitor was sent to it"
 	}
-	return fmt.Sprintf("%s to its site's request, unlike the old version; %s. %s%s; %s",
-		w.Seen, visitors, verdict.NextStep, cmp.Or(r.answer.Remedy(), "fix the error that its log shows"), verdict.TurnOff)
+	failure := fmt.Sprintf("%s to its site's request, unlike the old version; %s", w.Seen, visitors)
+	return verdict.WithRemedies(failure, cmp.Or(r.answer.Remedy(), "fix the error that its log shows")+"; "+verdict.TurnOff)
 }

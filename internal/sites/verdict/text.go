@@ -21,12 +21,20 @@ const (
 		"prevent that with deploy: {update_config: {order: start-first}}."
 )
 
-// NextStep precedes the remedies in the text of a failure.
-const NextStep = "Next: "
+// nextStep precedes the remedies in the status of a task or an update, which has one line and no field for them.
+const nextStep = "Next: "
 
-// WithNextStepApart moves the remedies of a failure to a line of their own. A task's status has only one line for both.
-func WithNextStepApart(failure string) string {
-	return strings.Replace(failure, ". "+NextStep, "\n"+NextStep, 1)
+// WithRemedies returns a failure and its remedies as one line.
+func WithRemedies(failure, remedies string) string { return failure + ". " + nextStep + remedies }
+
+// CutRemedies splits a line that ends with the result of [WithRemedies]. The remedies keep their introduction, and are
+// "" for any other line.
+func CutRemedies(line string) (failure, remedies string) {
+	failure, remedies, found := strings.Cut(line, ". "+nextStep)
+	if !found {
+		return line, ""
+	}
+	return failure, nextStep + remedies
 }
 
 // Seen describes the answer of a finding.

@@ -19,8 +19,17 @@ import (
 	"skep/internal/workload/converge"
 )
 
-// onTheManager separates the error of a direct lookup from that of the manager's.
-const onTheManager = "; on the manager: "
+// twoLookupsError is the error of a direct lookup, after the manager could not reach the registry.
+type twoLookupsError struct {
+	direct    error
+	onManager string
+}
+
+func (e *twoLookupsError) Error() string {
+	return e.direct.Error() + "; on the manager: " + e.onManager
+}
+
+func (e *twoLookupsError) Unwrap() error { return e.direct }
 
 // imageLookup is a query for the digest and platforms of an image, and its result.
 type imageLookup struct {
@@ -111,15 +120,18 @@ func (l *imageLookup) resolve(
 	}
 	l.denied, l.missing = true, registry.Missing(err)
 	if found.GetUnreachable() {
-		return nil, fmt.Errorf("%w%s%s", err, onTheManager, found.Error)
+		return nil, &twoLookupsError{direct: err, onManager: found.Error}
 	}
 	return nil, err
 }
 
 // cause returns the last part of the lookup's error, which does not name the image.
 func (l *imageLookup) cause() string {
-	message, _, _ := strings.Cut(l.err.Error(), onTheManager)
-	parts := strings.Split(message, ": ")
+	err := l.err
+	if both, ok := errors.AsType[*twoLookupsError](err); ok {
+		err = both.direct
+	}
+	parts := strings.Split(err.Error(), ": ")
 	return parts[len(parts)-1]
 }
 

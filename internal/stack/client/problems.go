@@ -29,8 +29,16 @@ func (r *Request) Refusal(p *skep.StackPlan) error {
 	if len(p.Problems) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s\nNothing was changed", r.DescribeProblems(p.Problems))
+	return &refusalError{problems: p.Problems, description: r.DescribeProblems(p.Problems)}
 }
+
+// refusalError is the error for a plan that has problems.
+type refusalError struct {
+	problems    []*skep.StackProblem
+	description string
+}
+
+func (e *refusalError) Error() string { return e.description + "\nNothing was changed" }
 
 // DescribeProblems returns a line for each problem, with its place in the files.
 func (r *Request) DescribeProblems(problems []*skep.StackProblem) string {

@@ -75,5 +75,6 @@ func (r *Run) failIfExpired(name string) {
 	}
 	const summary = "has a new container that has exited"
 	r.confirming = nil
-	r.fail(r.byName[name], skep.StackDeploy_FAILED, "service "+name+" "+summary+"\nSee 'swarmctl service logs "+name+"'.", summary)
+	cause := serviceFailure(name, "service "+name+" "+summary+"\nSee 'swarmctl service logs "+name+"'.")
+	r.fail(r.byName[name], skep.StackDeploy_FAILED, cause, summary)
 }

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"skep/api/skep"
@@ -55,7 +54,7 @@ func (r *Run) judgeSites() {
 		return
 	}
 	r.record.SiteFailure = first.failure()
-	failure := result{outcome: skep.StackDeploy_FAILED, cause: r.causeOf(first), service: responsibleFor(first.AwaitedSite)}
+	failure := result{outcome: skep.StackDeploy_FAILED, cause: r.siteCause(first), service: responsibleFor(first.AwaitedSite)}
 	if kept := r.keptFor(first.AwaitedSite); kept != nil {
 		failure = r.keptFailure(kept)
 	}
@@ -140,23 +139,37 @@ func (r *Run) blameServices(c *siteCheck) {
 	}
 }
 
-// causeOf returns a line with the failure of a site, and one with the next step.
-func (r *Run) causeOf(c *siteCheck) string {
+// siteCause returns the failure of a site, with the next steps.
+func (r *Run) siteCause(c *siteCheck) *skep.DeployCause {
+	cause := &skep.DeployCause{Code: skep.DeployCause_SITE_BROKEN, Subject: responsibleFor(c.AwaitedSite)}
 	if c.Foreign {
-		return "a site of another stack no longer works behind this proxy\nSee 'swarmctl service logs " + c.Proxy + "'."
+		cause.Text = "a site of another stack no longer works behind this proxy"
+		cause.Next = "See 'swarmctl service logs " + c.Proxy + "'."
+		return cause
 	}
-	next := cmp.Or(c.latest.Advice, seeLogs(c.Service))
+	first := cmp.Or(c.latest.Advice, seeLogs(c.Service))
+	firstNeedsService := c.latest.Advice == ""
 	behind := r.behind(c.Service)
 	i := slices.IndexFunc(behind, func(name string) bool { return ServiceOf(r.record, name).GetChanged() })
 	if i > 0 && c.latest.Row != verdict.Unexpected {
-		next = seeLogs(behind[i]) + ", because this deploy changed that dependency"
+		first = seeLogs(behind[i]) + ", because this deploy changed that dependency"
+		firstNeedsService = false
 	}
+	rest := verdict.TurnOff + "."
 	if c.latest.Row == verdict.ServerError && !c.worked && c.hasNeverServed() {
-		next += "; if it needs a first migration, run that with 'swarmctl exec', and then 'swarmctl up' again"
+		rest = "if it needs a first migration, run that with 'swarmctl exec', and then 'swarmctl up' again; " + rest
 	}
-	cause := fmt.Sprintf("%s %s\nNext: %s; %s.", c.latest.Name, c.latest.Site.Text, next, verdict.TurnOff)
 	if c.latest.Avoidable && ServiceOf(r.record, c.Service).GetChanged() {
-		cause += "\n" + verdict.UseStartFirst
+		rest += "\n" + verdict.UseStartFirst
+	}
+	cause.Text = c.latest.Name + " " + c.latest.Site.Text
+	cause.Next = "Next: " + first + "; " + rest
+	cause.NextAfterRemoval = cause.Next
+	if firstNeedsService {
+		cause.NextAfterRemoval = "Next: " + rest
 	}
 	return cause
 }
+
+// seeLogs is the step that examines the service of a broken site.
+func seeLogs(service string) string { return "see 'swarmctl service logs " + service + "'" }

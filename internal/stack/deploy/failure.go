@@ -3,7 +3,6 @@ package deploy
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"skep/api/skep"
 	"skep/internal/workload/converge"
@@ -23,12 +22,16 @@ func (r *Run) handleFailure(s *service) {
 	}
 	s.RolledBack = s.failure.RolledBack
 	s.FailedTaskId = cmp.Or(s.awaitedGuest, s.status).GetFailedTaskId()
-	summary, _, _ := strings.Cut(strings.TrimPrefix(s.failure.Text, s.waiter.Kind+" "+s.Name+" "), "\n")
+	cause, summary := serviceFailure(s.Name, s.failure.Text), s.failure.Summary
+	if s.failure.Service != s.Name { // a guest, which can be examined after the removal of s
+		cause = newCause(skep.DeployCause_SERVICE_FAILED, s.failure.Service, s.failure.Text)
+		summary = cause.Text
+	}
 	if s.awaitedGuest != nil {
 		blameGuest(s.DeployedService)
 		summary = "runs, but " + summary
 	}
-	r.fail(s, outcome, s.failure.Text, summary)
+	r.fail(s, outcome, cause, summary)
 }
 
 // whyFailureWaits returns the progress text of a service that stays in stateFailing, or "".
@@ -49,7 +52,7 @@ func (r *Run) whyFailureWaits(s *service) string {
 }
 
 // fail gives up on a service, and stops a deploy that cannot reach its goal without it.
-func (r *Run) fail(s *service, outcome skep.StackDeploy_Outcome, cause, summary string) {
+func (r *Run) fail(s *service, outcome skep.StackDeploy_Outcome, cause *skep.DeployCause, summary string) {
 	s.markFailed(summary)
 	e, res := sideFailure, result{outcome: outcome, cause: cause, service: s.Name}
 	if s.Changed {
@@ -114,7 +117,7 @@ func (r *Run) giveUpOnUnchanged() {
 		cause := fmt.Sprintf("%s %s failed to %s: %s\nSee 'swarmctl service explain %[2]s'.",
 			s.waiter.Kind, s.Name, s.waiter.Goal, s.progress.Text)
 		s.markFailed(s.progress.Text)
-		r.noteOutcome(sideFailure, result{outcome: skep.StackDeploy_FAILED, cause: cause, service: s.Name})
+		r.noteOutcome(sideFailure, result{outcome: skep.StackDeploy_FAILED, cause: serviceFailure(s.Name, cause), service: s.Name})
 	}
 	r.noteOutcome(sideFailure, result{outcome: skep.StackDeploy_TIMED_OUT}) // if they are all unwritten
 }

@@ -5,7 +5,8 @@ import "skep/api/skep"
 // result is a candidate for the outcome of a run.
 type result struct {
 	outcome skep.StackDeploy_Outcome
-	cause   string
+	// cause is nil if the outcome needs none.
+	cause *skep.DeployCause
 	// service is the one that has failed, or "".
 	service string
 }
@@ -49,12 +50,12 @@ func (r *Run) noteOutcome(e event, res result) {
 
 // NoteRefusal makes the new undo d fail in the end, because it has had to leave out a service that cannot return.
 func NoteRefusal(d *skep.StackDeploy, cause string) {
-	result{outcome: skep.StackDeploy_REFUSED, cause: cause}.storeIn(d)
+	result{outcome: skep.StackDeploy_REFUSED, cause: otherCause(cause)}.storeIn(d)
 }
 
 func (res result) storeIn(d *skep.StackDeploy) {
 	d.Outcome = res.outcome
-	d.Cause = res.cause
+	storeCause(d, res.cause)
 	d.FailedService = res.service
 }
 

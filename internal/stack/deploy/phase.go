@@ -78,7 +78,7 @@ func Abandon(d *skep.StackDeploy, cause string) {
 	if Decided(d) {
 		d.Warnings = append(d.Warnings, cause)
 	} else {
-		result{outcome: skep.StackDeploy_CANCELLED, cause: cause}.storeIn(d)
+		result{outcome: skep.StackDeploy_CANCELLED, cause: otherCause(cause)}.storeIn(d)
 	}
 	d.Phase = skep.StackDeploy_ENDED
 }

@@ -34,9 +34,21 @@ func (r *Run) describe(d *skep.StackDeploy) {
 	for i, s := range r.services {
 		out := d.Services[i]
 		out.Reason = s.reason(limit)
+		out.AllExitedReason = ""
+		if s.allExited() {
+			out.AllExitedReason = out.Reason
+		}
 		r.describeService(s, out)
 		out.Text = clip(out.Text+r.graceText(s)+r.waitingVerdictText(s), limit)
 	}
+}
+
+// allExited reports whether s is meant to keep running, and all of its tasks have exited with status 0.
+func (s *service) allExited() bool {
+	if !s.state().succeeded() || s.declared.AwaitedToComplete {
+		return false
+	}
+	return converge.Exited(s.declared.Spec, s.status) != "" && s.status.GetRunning() == 0
 }
 
 // reason returns why s has not converged, or else a warning about it.

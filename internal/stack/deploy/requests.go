@@ -32,14 +32,14 @@ func (r *Run) Attach(options *skep.DeployOptions, now time.Time) {
 // Cancel stops a deploy that is still writing. An atomic one is then undone. An undo cannot be cancelled.
 func (r *Run) Cancel(cause string) {
 	if r.record.Phase == skep.StackDeploy_WRITING && !r.isUndo() {
-		r.stop(interrupted, result{outcome: skep.StackDeploy_CANCELLED, cause: cause})
+		r.stop(interrupted, result{outcome: skep.StackDeploy_CANCELLED, cause: otherCause(cause)})
 	}
 }
 
 // Close ends a run without an undo. The outcome is CANCELLED or SUPERSEDED.
 func (r *Run) Close(outcome skep.StackDeploy_Outcome, cause string) {
 	if !Decided(r.record) {
-		r.stop(interrupted, result{outcome: outcome, cause: cause})
+		r.stop(interrupted, result{outcome: outcome, cause: otherCause(cause)})
 	}
 	if r.record.Phase == skep.StackDeploy_UNDOING {
 		r.becomeEnded()
@@ -51,7 +51,7 @@ func (r *Run) Hurry(cause string, now time.Time) {
 	if r.record.Phase != skep.StackDeploy_WRITING || r.hurried() {
 		return
 	}
-	r.noteOutcome(interrupted, result{outcome: skep.StackDeploy_SUPERSEDED, cause: cause})
+	r.noteOutcome(interrupted, result{outcome: skep.StackDeploy_SUPERSEDED, cause: otherCause(cause)})
 	r.record.Options.ExemptStopDelays = false
 	r.setDeadline(now)
 }

@@ -113,7 +113,7 @@ func (r *Run) keptFor(st *skep.AwaitedSite) *service {
 
 func (r *Run) keptFailure(s *service) result {
 	cause := keptText(s) + "\nFix the cause and deploy again. Or run '" + r.revertCommand(s) + "', " + riskOfOldImage + "."
-	return result{outcome: skep.StackDeploy_FAILED, cause: cause, service: s.Name}
+	return result{outcome: skep.StackDeploy_FAILED, cause: newCause(skep.DeployCause_IMAGE_KEPT, s.Name, cause), service: s.Name}
 }
 
 const riskOfOldImage = "which starts the old image on that data: it may refuse the data, or damage it"
@@ -132,7 +132,8 @@ func keptText(s *service) string {
 
 // noteKept names such a service in the result of an undo, unless its failure does.
 func (r *Run) noteKept(s *service) {
-	if r.record.Cause == r.keptFailure(s).cause {
+	cause := causeOf(r.record)
+	if cause.Code == skep.DeployCause_IMAGE_KEPT && cause.Subject == s.Name {
 		return
 	}
 	r.record.Notes = append(r.record.Notes, keptText(s)+"; keep that image in the files, or run '"+r.revertCommand(s)+"', "+riskOfOldImage)

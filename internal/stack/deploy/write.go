@@ -136,7 +136,7 @@ func (r *Run) writeSucceeded(write *skep.StackOptions, applied Applied, now time
 
 // yield leaves a service to the client that has changed it.
 func (r *Run) yield(name string) {
-	s, cause := r.byName[name], "service "+name+": "+ModifiedText
+	s, cause := r.byName[name], otherCause("service "+name+": "+ModifiedText)
 	wasToBePruned := s == nil
 	switch {
 	case r.isUndo():
@@ -160,10 +160,11 @@ func staysChanged(service string) string {
 func (r *Run) writeRefused(write *skep.StackOptions, err error) {
 	if pull, ok := errors.AsType[*PullError](err); ok {
 		r.byName[pull.Service].markFailed("cannot get its image")
-		r.stop(cannotContinue, result{outcome: skep.StackDeploy_FAILED, cause: pull.Error(), service: pull.Service})
+		cause := newCause(skep.DeployCause_PULL_FAILED, pull.Service, pull.Error())
+		r.stop(cannotContinue, result{outcome: skep.StackDeploy_FAILED, cause: cause, service: pull.Service})
 		return
 	}
-	refusal := result{outcome: skep.StackDeploy_REFUSED, cause: err.Error()}
+	refusal := result{outcome: skep.StackDeploy_REFUSED, cause: otherCause(err.Error())}
 	if model.KindOf(err) == model.Conflict {
 		refusal.outcome = skep.StackDeploy_CONFLICT
 	}
@@ -188,7 +189,7 @@ func (r *Run) writeRefused(write *skep.StackOptions, err error) {
 
 // warnOfReplacedOutcome keeps the cause of an earlier failure as a warning, if an event is about to replace it.
 func (r *Run) warnOfReplacedOutcome(e event) {
-	failure := headline(r.record)
+	failure := Headline(r.record)
 	if failure != "" && r.outranksEarlier(e) {
 		r.record.Warnings = append(r.record.Warnings, failure)
 	}

@@ -89,7 +89,7 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 	}
 	added := &skep.StackRevision{
 		Time: timestamppb.New(now), Message: record.Message, RecordId: record.Id,
-		Rollback: options.Rollback, Restores: record.Restores,
+		Rollback: options.Rollback, Restores: record.Restores, Idle: record.Idle,
 	}
 	if caller := access.From(ctx); caller != nil {
 		added.User = caller.Name

@@ -98,7 +98,7 @@ func adaptForeignSites(ctx context.Context, d *skep.StackDeploy) {
 	}
 	for _, st := range d.Sites {
 		if st.Foreign && st.Failure != "" {
-			d.Cause += "\nThe " + st.Failure + "."
+			deploy.AddToCause(d, "The "+st.Failure+".")
 		}
 	}
 }

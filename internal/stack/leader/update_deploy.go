@@ -233,7 +233,7 @@ func failureOf(d, undo *skep.StackDeploy) string {
 
 // causeOf returns the cause of a failure without the advice, which is meant for the one who has started a deploy.
 func causeOf(d *skep.StackDeploy) string {
-	if line, _, _ := strings.Cut(d.Cause, "\n"); line != "" {
+	if line := deploy.Headline(d); line != "" {
 		return line
 	}
 	var unfinished []string

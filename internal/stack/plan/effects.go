@@ -111,8 +111,8 @@ func lowerToNotes(c *skep.StackChange) {
 
 // failureCause returns why a simulated update failed, without the ID of a simulated task.
 func failureCause(status *api.UpdateStatus) string {
-	if _, cause, given := strings.Cut(status.GetMessage(), " because "); given && !strings.HasPrefix(cause, "task ") {
-		return "because " + cause
+	if problem, found := state.ProblemOfUpdate(status); found {
+		return "because " + problem
 	}
 	return "because a new task would not start in time"
 }

@@ -51,9 +51,9 @@ func hideInProblems(r *apply.Request, snapshot *store.Snapshot, problems []*skep
 				delete(values, value)
 			}
 		}
-		reason, _, _ := strings.Cut(p.Message, access.GrantAdvice) // the command must work when pasted
+		reason, advice := access.CutGrantAdvice(p.Message) // the command must work when pasted
 		if hidden := values.Message(reason); hidden != reason {
-			p.Message = hidden + "; add --show-env to see the whole error" + p.Message[len(reason):]
+			p.Message = hidden + "; add --show-env to see the whole error" + advice
 		}
 	}
 }

@@ -69,7 +69,8 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 		deploysProject := state.FromCompose(spec) && !r.Options.Rollback
 		if deploysProject && !isScaledToZero(spec) && blocksEveryNode(clashes, nodes) {
 			text += "; " + check.remedy(spec, clashes, nodes[0])
-			p.Plan.Problems = append(p.Plan.Problems, &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: text})
+			problem := &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: text, PortTaken: true}
+			p.Plan.Problems = append(p.Plan.Problems, problem)
 			continue
 		}
 		warning := remark.Remark{Code: remark.Port, Text: text, Next: generalPortRemedy}

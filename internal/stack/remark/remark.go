@@ -41,7 +41,7 @@ type Remark struct {
 	Next string
 }
 
-// Sentence returns the text and the next step. Deploys store hashes of it, so a standing remark appears again if it is reworded.
+// Sentence returns the text and the next step. Deploys store a hash of its [Identity].
 func (r Remark) Sentence() string {
 	if r.Next == "" {
 		return r.Text

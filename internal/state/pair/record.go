@@ -28,6 +28,8 @@ type Record struct {
 	// Set on a swarmd.
 	Engine  string // node ID of its engine
 	Problem string // why its engine is unusable; may be set without Engine
+	// ProblemCode is the kind of Problem. A leader of release 0.13.0 drops it whenever it writes the record.
+	ProblemCode ProblemCode
 	// AddressMismatch is set if Problem is that the engine uses an address that no longer holds.
 	AddressMismatch bool
 	// OpenPorts is what it last reported of its loopback ports.
@@ -71,6 +73,7 @@ func RecordOf(n *api.Node) Record {
 			ReadTo: l[state.PairReadSocketLabel], ReadSocketID: l[state.PairReadSocketIDLabel],
 		},
 		Images:          Images{Served: l[state.PairImagesLabel] != "", Problem: l[state.PairNoImagesLabel], Copies: l[state.PairCopiesLabel]},
+		ProblemCode:     ProblemCode(l[state.PairProblemCodeLabel]),
 		AddressMismatch: l[state.PairMismatchLabel] != "",
 		OpenPorts:       state.OpenPorts(l[state.PairOpenPortsLabel]),
 		OnlyManager:     l[state.PairOnlyManagerLabel],
@@ -85,6 +88,7 @@ func WithRecord(n *api.Node, r Record) *api.Node {
 	stored := map[string]string{
 		state.PairEngineLabel:       r.Engine,
 		state.PairProblemLabel:      r.Problem,
+		state.PairProblemCodeLabel:  string(r.ProblemCode),
 		state.PairOpenPortsLabel:    string(r.OpenPorts),
 		state.PairOnlyManagerLabel:  r.OnlyManager,
 		state.PairSwarmdLabel:       r.Swarmd,

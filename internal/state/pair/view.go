@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -76,13 +75,10 @@ func WantsEngine(n *api.Node) bool {
 // Problem returns why the swarmd of m cannot use its engine, or "".
 func (m Machine) Problem() string { return RecordOf(m.Swarmd).Problem }
 
-// HangProblem starts the Problem of a swarmd whose engine accepts requests and does not answer them.
-const HangProblem = "the Docker Engine accepts requests, but does not answer"
-
 // EngineHangs reports whether the swarmd of m finds its engine hanging. Such an engine can still send heartbeats.
 func (m Machine) EngineHangs() bool {
 	current := m.Paired() && m.Swarmd.GetStatus().GetState() != api.NodeStatus_DOWN
-	return current && strings.HasPrefix(labels(m.Swarmd)[state.PairProblemLabel], HangProblem)
+	return current && m.ProblemCode() == ProblemHangs
 }
 
 // AddressMismatch reports whether Problem is that the engine uses another address than its swarmd.

@@ -18,6 +18,7 @@ var rules = []struct {
 	{"only package claims interprets and writes claims", Claims},
 	{"one function interprets the status of a site", SiteStatuses},
 	{"only package remark uses the remarks of a plan", Remarks},
+	{"no code matches the words of a message", Messages},
 	{"no error goes through cmp.Or", ErrorChains},
 	{"no forbidden module is imported", Imports},
 	{"there are no init functions", Inits},

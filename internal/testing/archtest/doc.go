@@ -1,6 +1,6 @@
 // Package archtest enforces the repository's structural rules: import floors, a doc.go in every
 // package, a single gRPC server constructor, no forbidden modules, no package state, no errors in cmp.Or,
-// no real sleeps in tests, and no stale test names in docs/contributing/fault-tests.md.
+// no matching of messages, no real sleeps in tests, and no stale test names in docs/contributing/fault-tests.md.
 //
 // It parses the main module without building it, so it is fast and works on code that does not
 // compile. The rules that need types check the sources of the imported packages.

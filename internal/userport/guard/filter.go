@@ -255,7 +255,7 @@ func hideEntries(entries protoreflect.Map, values redact.Values, forProxy bool) 
 func (f *filter) text(field protoreflect.FieldDescriptor, text string, in scope) string {
 	switch field.Name() {
 	case "message", "err", "error", "cause", "reason", "verdict", "update", "next", "what", "why", "text", "lacks",
-		"warnings", "neutral", "standing":
+		"warnings", "neutral", "standing", "next_after_removal", "all_exited_reason":
 		return f.sentence(text, in.values)
 	}
 	if !in.redacted || identifies(field) {

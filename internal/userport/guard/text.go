@@ -122,14 +122,14 @@ func (f *filter) sentence(text string, values func() redact.Values) string {
 		return values().Message(text)
 	}
 	// The advised command repeats the caller's input, and must work when pasted.
-	reason, _, _ := strings.Cut(text, access.GrantAdvice)
+	reason, advice := access.CutGrantAdvice(text)
 	return nameOrID.ReplaceAllStringFunc(reason, func(word string) string {
 		name, quoted := strings.CutPrefix(strings.TrimSuffix(word, `"`), `"`)
 		if f.namesHidden(name, quoted) {
 			return redact.Hidden
 		}
 		return word
-	}) + text[len(reason):]
+	}) + advice
 }
 
 func (f *filter) namesHidden(name string, quoted bool) bool {

@@ -47,9 +47,6 @@ func HasRouterLabel(spec *api.ServiceSpec) bool {
 	return stopdelay.RoutedByTraefik(labels)
 }
 
-// AllExited is what [Exited] says of a service without a running task.
-const AllExited = "it exited with status 0 and is not running"
-
 // Exited says that a converged service which is no job is not running, or is "".
 func Exited(spec *api.ServiceSpec, c *skep.ServiceConvergence) string {
 	switch {
@@ -58,5 +55,5 @@ func Exited(spec *api.ServiceSpec, c *skep.ServiceConvergence) string {
 	case c.GetRunning() > 0:
 		return "some of its tasks exited with status 0 and are not running"
 	}
-	return AllExited
+	return "it exited with status 0 and is not running"
 }

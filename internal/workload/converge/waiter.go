@@ -46,7 +46,9 @@ type Progress struct {
 
 // Failure is why a service will not converge. The first line of Text has the cause, and the rest is advice.
 type Failure struct {
-	Text                string
+	Text string
+	// Service is the name of the service, and Summary what follows that name on the first line of Text.
+	Service, Summary    string
 	Removed, RolledBack bool
 }
 
@@ -153,11 +155,13 @@ func (w *Waiter) oldVersion(c *skep.ServiceConvergence) string {
 func (w *Waiter) failure(c *skep.ServiceConvergence) *Failure {
 	switch {
 	case c == nil:
-		return &Failure{Removed: true, Text: fmt.Sprintf("%s %s was removed while waiting", w.Kind, w.Name)}
+		failure := w.newFailure("was removed while waiting", "")
+		failure.Removed = true
+		return failure
 	case c.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED && !w.expectsRollback:
-		text := fmt.Sprintf("service %s was rolled back: %s\nSee 'swarmctl service ps --all %[1]s'.",
-			w.Name, escape.Line(state.RollbackCause(c.Update)))
-		return &Failure{RolledBack: true, Text: text}
+		failure := w.newFailure("was rolled back: "+escape.Line(state.RollbackCause(c.Update)), "See 'swarmctl service ps --all "+w.Name+"'.")
+		failure.RolledBack = true
+		return failure
 	case c.State == skep.ServiceConvergence_FAILED:
 		see := fmt.Sprintf("'swarmctl %s ps --all %s'", w.Kind, w.Name)
 		if c.FailedTaskId != "" {
@@ -167,9 +171,17 @@ func (w *Waiter) failure(c *skep.ServiceConvergence) *Failure {
 		if c.Update.GetState() == api.UpdateStatus_PAUSED {
 			cause += w.oldVersion(c)
 		}
-		return &Failure{Text: fmt.Sprintf("%s %s failed to %s: %s\nSee %s.", w.Kind, w.Name, w.Goal, cause, see)}
+		return w.newFailure("failed to "+w.Goal+": "+cause, "See "+see+".")
 	}
 	return nil
+}
+
+func (w *Waiter) newFailure(summary, advice string) *Failure {
+	text := w.Kind + " " + w.Name + " " + summary
+	if advice != "" {
+		text += "\n" + advice
+	}
+	return &Failure{Text: text, Service: w.Name, Summary: summary}
 }
 
 func (w *Waiter) counts(c *skep.ServiceConvergence) Progress {

@@ -89,6 +89,3 @@ func (r *Room) Doubled(service string) uint64 {
 	}
 	return n
 }
-
-// NoFreeAddress begins the reason why a task gets no address on a full network.
-func NoFreeAddress(network string) string { return "network " + network + " has no free address" }
