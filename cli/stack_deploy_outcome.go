@@ -137,7 +137,7 @@ func (w *deployWatch) summarize(d *skep.StackDeploy) {
 func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
 	var notes []remark.Remark
 	for _, s := range d.Services {
-		if s.Finished && s.Reason != "" && !hasExited(s) {
+		if s.Finished && s.Reason != "" && !deploy.HasExited(s) {
 			notes = append(notes, remark.AboutService(remark.Convergence, s.Name, s.Reason))
 		}
 	}

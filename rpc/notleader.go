@@ -2,21 +2,17 @@ package rpc
 
 import (
 	"fmt"
-	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
-const (
-	// reasonNotLeader is the reason in the ErrorInfo of [notLeaderError].
-	reasonNotLeader = "NOT_LEADER"
-	// uncodedNotLeader is all that a manager up to release 0.13.0 sends. It must not follow a change of today's message.
-	uncodedNotLeader = "passed on to a manager that does not lead"
-)
+// reasonNotLeader is the reason in the ErrorInfo of [notLeaderError].
+const reasonNotLeader = "NOT_LEADER"
 
-// notLeaderError rejects a request that was forwarded to a manager other than the leader.
+// notLeaderError rejects a request that was forwarded to a manager other than the leader. A manager of release 0.13.0
+// recognizes it by its words.
 func notLeaderError(leaderID, leaderAddr string) error {
 	text := fmt.Sprintf("the request was passed on to a manager that does not lead: the leader is manager %s at %s; try again", leaderID, leaderAddr)
 	st := status.New(codes.ResourceExhausted, sanitizeMessage(text))
@@ -34,5 +30,5 @@ func isNotLeader(err error) bool {
 			return true
 		}
 	}
-	return strings.Contains(st.Message(), uncodedNotLeader)
+	return isUncodedNotLeader(st)
 }

@@ -17,7 +17,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/state"
 	"skep/model"
 )
 

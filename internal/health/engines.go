@@ -64,7 +64,7 @@ func mismatchCause(m pair.Machine) string {
 
 // awaitsAddress reports whether m has booted without an address, and has not got one since.
 func awaitsAddress(m pair.Machine) bool {
-	return m.AddressMismatch() && !isDown(m.Swarmd) && m.ProblemCode() == pair.ProblemNoAddress
+	return m.AddressMismatch() && !isDown(m.Swarmd) && m.BootedWithoutAddress()
 }
 
 func (h *check) withoutAddress(kind problem.Kind, m pair.Machine) finding {

@@ -44,9 +44,6 @@ var (
 	errCacheUnusable = errors.New("restic cannot open its cache")
 )
 
-// MentionsLock reports whether the text of a failure says that the repository was locked.
-func MentionsLock(failure string) bool { return strings.Contains(failure, errLocked.Error()) }
-
 // openRetry matches the start of the message about a failed attempt to open the repository.
 var openRetry = regexp.MustCompile(`^Stat\(<config/\w*>\) returned error, retrying after \S+ `)
 

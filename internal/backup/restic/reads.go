@@ -37,14 +37,6 @@ var (
 	unloadedSnapshot = regexp.MustCompile(`failed to load snapshot ([0-9a-f]{8}): `)
 )
 
-// DamageIn returns the [ErrDamaged] that the text of a failure has, with its detail, or "".
-func DamageIn(failure string) string {
-	if at := strings.Index(failure, ErrDamaged.Error()+": "); at >= 0 {
-		return failure[at:]
-	}
-	return ""
-}
-
 // readFault is a read that the storage has not served, although it may have the file.
 type readFault struct{ request, cause string }
 

@@ -23,8 +23,11 @@ const (
 	uncodedNoAddress = "the machine has started without its address"
 )
 
-// ProblemCode returns the kind of [Machine.Problem], or "".
-func (m Machine) ProblemCode() ProblemCode {
+// BootedWithoutAddress reports whether [Machine.Problem] is of the kind [ProblemNoAddress].
+func (m Machine) BootedWithoutAddress() bool { return m.problemCode() == ProblemNoAddress }
+
+// problemCode returns the kind of [Machine.Problem], or "".
+func (m Machine) problemCode() ProblemCode {
 	stored := labels(m.Swarmd)
 	if code := stored[state.PairProblemCodeLabel]; code != "" {
 		return ProblemCode(code)

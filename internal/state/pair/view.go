@@ -78,7 +78,7 @@ func (m Machine) Problem() string { return RecordOf(m.Swarmd).Problem }
 // EngineHangs reports whether the swarmd of m finds its engine hanging. Such an engine can still send heartbeats.
 func (m Machine) EngineHangs() bool {
 	current := m.Paired() && m.Swarmd.GetStatus().GetState() != api.NodeStatus_DOWN
-	return current && m.ProblemCode() == ProblemHangs
+	return current && m.problemCode() == ProblemHangs
 }
 
 // AddressMismatch reports whether Problem is that the engine uses another address than its swarmd.

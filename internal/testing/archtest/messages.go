@@ -10,10 +10,28 @@ import (
 	"unicode"
 )
 
-// messageReaders lists the files that may match the words of a message. So may a file named uncodedFile.
+// messageReaders lists the files and packages that may match the words of a message. So may a file named uncodedFile.
 var messageReaders = []string{
 	// The reader of a text in one of Docker's messages, beside its writer.
-	// The words of other programs.
+	"internal/state",
+	"internal/volumes/claims/folders.go",
+	// The words of gRPC, restic, the Go library and the kernel.
+	"cli/connect_release.go",
+	"cli/exit.go",
+	"internal/backup/runs/configure.go",
+	"internal/machine/loopback/trust.go",
+	"internal/machine/mover/move.go",
+	// The words of a Docker Engine.
+	"cli/proxy.go",
+	"cli/service_run_network.go",
+	"internal/docker/keptfiles/sources.go",
+	"internal/health/explain/missingpath.go",
+	"internal/health/image_pulls.go",
+	"internal/machine/exchange/gpu.go",
+	"internal/machine/overlays/stranded.go",
+	"internal/stack/ship/tags.go",
+	"manager/dispatcher/kills.go",
+	"manager/scheduler/hostport.go",
 }
 
 // uncodedFile is where a package reads the records and reports of earlier releases, which have no codes.
@@ -34,7 +52,7 @@ func Messages(t *Tree) []Violation {
 	phrases := phraseConstants(t)
 	var out []Violation
 	for _, p := range t.Packages {
-		if isTestSupport(p.Dir) {
+		if isTestSupport(p.Dir) || slices.Contains(messageReaders, p.Dir) {
 			continue
 		}
 		for _, f := range p.sourceFiles() {
