@@ -14,7 +14,8 @@ const reasonNotLeader = "NOT_LEADER"
 // notLeaderError rejects a request that was forwarded to a manager other than the leader. A manager of release 0.13.0
 // recognizes it by its words.
 func notLeaderError(leaderID, leaderAddr string) error {
-	text := fmt.Sprintf("the request was passed on to a manager that does not lead: the leader is manager %s at %s; try again", leaderID, leaderAddr)
+	text := fmt.Sprintf("the request was passed on to a manager that does not lead: the leader is manager %s at %s; try again",
+		leaderID, leaderAddr)
 	st := status.New(codes.ResourceExhausted, sanitizeMessage(text))
 	return withDetail(st, &errdetails.ErrorInfo{Reason: reasonNotLeader, Domain: ErrorDomain}).Err()
 }

@@ -50,6 +50,10 @@ func TestReadersOfMessages(t *testing.T) {
 				return OutcomeOf(&api.UpdateStatus{State: api.UpdateStatus_COMPLETED, Message: text}) == OldTasksRemain
 			},
 		},
+		"a failed health check": {
+			UnhealthyError, "task: unhealthy container",
+			func(text string) bool { return Unhealthy(task(text)) },
+		},
 		"a blocked demotion": {
 			DemotionWaitsMessage("x"), "demotion waits: x",
 			func(text string) bool { return DemotionWaits(&api.NodeStatus{Message: text}) },
@@ -62,6 +66,16 @@ func TestReadersOfMessages(t *testing.T) {
 					t.Errorf("the reader of %s returns %t for %q", reader, got, text)
 				}
 			}
+		}
+	}
+}
+
+func TestOutOfMemoryReadsItsError(t *testing.T) {
+	t.Parallel()
+	const storedByRelease13 = "task: non-zero exit (137): out of memory (limit 32MiB)"
+	for _, text := range []string{OutOfMemoryError(&api.Task{}), storedByRelease13} {
+		if !OutOfMemory(&api.Task{Status: &api.TaskStatus{Err: text}}) {
+			t.Errorf("%q is not recognized", text)
 		}
 	}
 }
