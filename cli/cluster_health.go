@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
 	"skep/internal/text/escape"
 )
@@ -72,7 +71,7 @@ func (c *connection) leaderless(ctx context.Context, reason error) *skep.Cluster
 	if err != nil {
 		return nil
 	}
-	return describe.Leaderless(node, c.errorText(reason))
+	return problem.Leaderless(node, c.errorText(reason))
 }
 
 func (c *console) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
@@ -83,7 +82,7 @@ func (c *console) printHealth(now time.Time, h *skep.ClusterHealthResponse) erro
 		}
 		return err
 	}
-	if headline := describe.Headline(h); headline != h.Verdict {
+	if headline := problem.Headline(h); headline != h.Verdict {
 		fmt.Fprintln(c.Out, escape.Line(headline))
 	}
 	fmt.Fprintln(c.Out, escape.Line(h.Verdict))

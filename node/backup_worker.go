@@ -7,6 +7,7 @@ import (
 
 	"skep/internal/backup/restic"
 	"skep/internal/machine/localengine"
+	"skep/internal/machine/mover"
 	"skep/internal/machine/taskcontainer"
 	"skep/internal/machine/worker"
 )
@@ -15,6 +16,11 @@ import (
 type backupEngine struct {
 	*localengine.Engine
 	*taskcontainer.Finder
+}
+
+// EnsureVolumeID implements worker.Engine.
+func (e backupEngine) EnsureVolumeID(mountpoint string) string {
+	return mover.EnsureVolumeID(e.Engine, mountpoint)
 }
 
 // startBackupWorker also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.

@@ -5,6 +5,7 @@ import (
 
 	"skep/internal/docker/taskfiles"
 	"skep/internal/machine/composehistory"
+	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/enginereport"
@@ -55,7 +56,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 		loopback:  &loopbacktasks.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
 		reporter: &enginereport.Reporter{
 			Engine: engine, Listings: listings, Kills: kills, Folders: folders, Compose: compose, Images: images,
-			PausedByBackup: dir.pausedByBackup, Log: log,
+			PausedByBackup: dir.pausedByBackup, CheckAssumptions: new(enginecheck.Checker).Examine, Log: log,
 		},
 		events: &engineevents.Follower{
 			Engine: engine, Listings: listings, Kills: kills, Disk: disk, Tags: tags, Compose: compose, Images: images, Log: log,

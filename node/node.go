@@ -18,7 +18,7 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/internal/docker/ipvs"
-	"skep/internal/docker/reservednames"
+	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/images/layers"
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/ipv6relay"
@@ -80,9 +80,9 @@ type node struct {
 	agent    *agent.Agent
 	tunnels  *responder.Responder
 	backups  *worker.Worker
-	parts    *engineParts          // nil without Config.Engine
-	guard    *taskguard.Guard      // likewise
-	names    *reservednames.Holder // likewise
+	parts    *engineParts              // nil without Config.Engine
+	guard    *taskguard.Guard          // likewise
+	names    *reservednamesnode.Holder // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]

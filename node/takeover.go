@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
+	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/machine/enginelink"
 	"skep/internal/takeover"
 )
@@ -164,7 +165,7 @@ func (n *node) completeRevert(ctx context.Context) error {
 	if n.engine != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), engineCallTimeout)
 		defer cancel()
-		if err := reservednames.RemoveAll(ctx, n.engine.Docker(ctx)); err != nil {
+		if err := reservednamesnode.RemoveAll(ctx, n.engine.Docker(ctx)); err != nil {
 			n.cfg.Log.WarnContext(ctx, "placeholders may remain", slog.String("remedy", reservednames.RemoveCommand), slog.Any("error", err))
 		}
 	}

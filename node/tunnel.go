@@ -13,7 +13,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api/skep"
-	"skep/internal/docker/reservednames"
+	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/docker/taskfiles"
 	"skep/internal/health/netprobe"
 	"skep/internal/machine/enginelink"
@@ -30,7 +30,7 @@ import (
 // newResponder returns the component that answers the managers' requests into this node's tasks.
 func (n *node) newResponder() *responder.Responder {
 	var disk responder.Disk
-	var engine netprobe.Engine
+	var probe responder.Prober
 	var move responder.Mover
 	var sites responder.Sites
 	var readCheck func(context.Context, string) (*skep.NodeCheck, error)
@@ -45,13 +45,13 @@ func (n *node) newResponder() *responder.Responder {
 		readImage = n.engine.ReadImage
 		handOver = writablelayer.New(n.engine).HandOver
 		reveal = hiddencontainers.NewRevealer(n.engine.Docker).Reveal
-		n.names = reservednames.NewHolder(n.engine.Docker, n.cfg.Log)
+		n.names = reservednamesnode.NewHolder(n.engine.Docker, n.cfg.Log)
 		reserveNames = n.names.Serve
 		n.guard = taskguard.New(n.engine, n.cfg.Log)
 		guard = n.guard.Serve
 		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
 		disk = n.parts.responderDisk()
-		engine = enginelink.Gossip{Engine: n.engine}
+		probe = n.probeNetwork
 		move = n.parts.mover.Move
 		readCheck = n.parts.tasks.ReadCheck
 		findWrites = n.parts.tasks.FindWrites
@@ -59,7 +59,7 @@ func (n *node) newResponder() *responder.Responder {
 	}
 	return responder.New(responder.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
-		Engine: engine, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
+		Probe: probe, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
 		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal, FindWrites: findWrites, ReadImage: readImage,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
@@ -69,6 +69,11 @@ func (n *node) newResponder() *responder.Responder {
 			return n.conn.dialWith(invitation.GetManagerAddr(), grpc.WithWriteBufferSize(2*tunnel.MaxChunk))
 		},
 	})
+}
+
+// probeNetwork is the [responder.Prober] of a node with an engine.
+func (n *node) probeNetwork(ctx context.Context, first *skep.NodeProbe, next <-chan *skep.NodeProbe, reply func(*skep.NodeProbed) error) error {
+	return netprobe.Serve(ctx, enginelink.Gossip{Engine: n.engine}, first, next, reply)
 }
 
 // hostFilesDir returns where the tasks with host settings have their secrets and configs. Its name belongs to the

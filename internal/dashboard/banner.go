@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
 )
 
 // banner opens the overview with the worst thing that is true. Below that, it describes the managers.
@@ -24,8 +24,8 @@ type managerChip struct {
 }
 
 func newBanner(r request, health *skep.ClusterHealthResponse) banner {
-	b := banner{State: healthBadge(health), Headline: redactor{}.message(describe.Headline(health))}
-	if describe.Headline(health) != health.Verdict {
+	b := banner{State: healthBadge(health), Headline: redactor{}.message(problem.Headline(health))}
+	if problem.Headline(health) != health.Verdict {
 		b.Verdict = health.Verdict
 	}
 	for _, m := range health.Managers {

@@ -300,12 +300,12 @@ func TestEffectsAreListedUnderTheirCause(t *testing.T) {
 		{Id: "node", What: "m1 is down", NodeId: "m1"},
 		{What: "a problem from an older leader"},
 	}, newRedactors(s))
-	want := []problem{
+	want := []problemRow{
 		{What: link{"db is down", "/services/db"}},
 		{What: link{"m1 is down", "/nodes/m1"}, Effects: []link{{"web is down", "/services/web"}}},
 		{What: link{Text: "a problem from an older leader"}},
 	}
-	equal := func(a, b problem) bool { return a.What == b.What && slices.Equal(a.Effects, b.Effects) }
+	equal := func(a, b problemRow) bool { return a.What == b.What && slices.Equal(a.Effects, b.Effects) }
 	if !slices.EqualFunc(got, want, equal) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

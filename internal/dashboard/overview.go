@@ -12,6 +12,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/backup/coverage"
 	"skep/internal/observe/describe"
+	"skep/internal/observe/problem"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 
 type overview struct {
 	Banner                  banner
-	Problems                []problem
+	Problems                []problemRow
 	Stacks                  []stackGroup
 	Nodes                   []nodeBox
 	Sites                   []siteRow
@@ -90,5 +91,5 @@ func (s *Server) health(r request) *skep.ClusterHealthResponse {
 	if err != nil {
 		node = &skep.StatusResponse{}
 	}
-	return describe.Leaderless(node, reason)
+	return problem.Leaderless(node, reason)
 }

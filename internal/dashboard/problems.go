@@ -9,7 +9,7 @@ import (
 
 const maxEffects = 10
 
-type problem struct {
+type problemRow struct {
 	Severity    badge
 	What        link
 	Why, Next   string
@@ -21,7 +21,7 @@ type problem struct {
 
 // problems returns the first problems of a health report, which lists the most severe first, and the
 // number of others.
-func problems(s *store.Snapshot, reported []*skep.Problem, redactors redactors) ([]problem, int) {
+func problems(s *store.Snapshot, reported []*skep.Problem, redactors redactors) ([]problemRow, int) {
 	listed, effectsOf := map[string]bool{}, map[string][]*skep.Problem{}
 	for _, p := range reported {
 		listed[p.Id] = true
@@ -35,11 +35,11 @@ func problems(s *store.Snapshot, reported []*skep.Problem, redactors redactors) 
 		}
 	}
 	causes, more := head(causes, maxProblems)
-	out := make([]problem, len(causes))
+	out := make([]problemRow, len(causes))
 	for i, p := range causes {
 		redactor := redactors.of(p.ServiceId)
 		effects, moreEffects := head(effectsOf[p.Id], maxEffects)
-		out[i] = problem{
+		out[i] = problemRow{
 			Severity: severityBadge(p.Severity), What: problemLink(s, p), MoreEffects: moreEffects,
 			Why: redactor.message(p.Why), Next: redactor.message(p.Next), CheckOutput: redactor.message(p.CheckOutput),
 		}
@@ -65,10 +65,10 @@ func problemLink(s *store.Snapshot, p *skep.Problem) link {
 }
 
 // omitStatedReasons clears the reason of each service that one of the problems explains.
-func omitStatedReasons(stacks []stackGroup, problems []problem) {
+func omitStatedReasons(stacks []stackGroup, problems []problemRow) {
 	for _, stack := range stacks {
 		for i, row := range stack.Services {
-			if slices.ContainsFunc(problems, func(p problem) bool { return p.What.Path == row.Name.Path }) {
+			if slices.ContainsFunc(problems, func(p problemRow) bool { return p.What.Path == row.Name.Path }) {
 				stack.Services[i].Reason = ""
 			}
 		}

@@ -7,7 +7,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/status"
-	"skep/internal/images/autoupdate"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/store/collection"
@@ -61,19 +60,19 @@ func (h *check) noteRunningUpdate(u *skep.UnattendedUpdate) {
 	}
 	h.report(finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack),
-		what: "stack " + u.Stack + " is being updated", why: "new images: " + autoupdate.Changes(h.Snapshot, u),
+		what: "stack " + u.Stack + " is being updated", why: "new images: " + status.UpdateChanges(h.Snapshot, u),
 	})
 }
 
 func (h *check) reportBrokenUpdate(u *skep.UnattendedUpdate) {
 	h.blameUpdate(u.Stack)
-	cause, log := autoupdate.Failure(h.Snapshot, u)
+	cause, log := status.UpdateFailure(h.Snapshot, u)
 	if u.Outcome == skep.UnattendedUpdate_SUPERSEDED {
 		cause = "the former image fails on data that the new one may have migrated; " + cause
 	}
 	f := finding{
 		kind: problem.AutoUpdate, about: ofStack(u.Stack), worse: true,
-		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.800s", autoupdate.Changes(h.Snapshot, u), cause),
+		what: "the automatic update of stack " + u.Stack + " has failed, and needs you", why: fmt.Sprintf("%s: %.800s", status.UpdateChanges(h.Snapshot, u), cause),
 	}
 	if len(log) > 0 {
 		const shown = 3

@@ -10,28 +10,21 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/model"
 	"skep/store"
 	"skep/store/collection"
 )
 
-const localDriver = "local"
-
-// Defined reports whether a volume with this driver and these options can be more than a directory
-// that the engine has created.
-func Defined(driver string, options map[string]string) bool {
-	return cmp.Or(driver, localDriver) != localDriver || len(options) > 0
-}
-
 // Defines reports whether m gives a named volume a driver or driver options.
 func Defines(m *api.Mount) bool {
 	driver := m.GetVolumeOptions().GetDriverConfig()
-	return Named(m) && Defined(driver.GetName(), driver.GetOptions())
+	return Named(m) && model.IsDefinedVolume(driver.GetName(), driver.GetOptions())
 }
 
 // Digest identifies a volume's driver and options. It is empty if the same text could mean another
 // device in another service.
 func Digest(driver *api.Driver) string {
-	text := fmt.Appendf(nil, "%q", cmp.Or(driver.GetName(), localDriver))
+	text := fmt.Appendf(nil, "%q", cmp.Or(driver.GetName(), model.LocalVolumeDriver))
 	for _, key := range slices.Sorted(maps.Keys(driver.GetOptions())) {
 		value := driver.GetOptions()[key]
 		if strings.Contains(value, "{{") {

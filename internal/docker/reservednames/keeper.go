@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// renewInterval is how often a node gets its list again, because it does not store it.
-	renewInterval = time.Minute
+	// RenewInterval is how often a node gets its list again, because it does not store it.
+	RenewInterval = time.Minute
 	retryInterval = 5 * time.Second
 	sendTimeout   = 20 * time.Second
 	// changePause keeps a deploy of many services from causing a pass for each change.
@@ -150,7 +150,7 @@ func (k *Keeper) send(ctx context.Context, nodeID string) (renewIn time.Duration
 		if len(list.Reservations) == 0 {
 			return 0, nil
 		}
-		if left := renewInterval - time.Since(n.confirmedAt); left > 0 {
+		if left := RenewInterval - time.Since(n.confirmedAt); left > 0 {
 			return left, nil
 		}
 	}
@@ -162,7 +162,7 @@ func (k *Keeper) send(ctx context.Context, nodeID string) (renewIn time.Duration
 	clear(n.projects)
 	n.addProjects(list)
 	n.confirmed, n.confirmedAt = list, time.Now()
-	return renewInterval, nil
+	return RenewInterval, nil
 }
 
 func (n *node) addProjects(list *skep.NodeReserveNames) {

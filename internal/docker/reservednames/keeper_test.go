@@ -144,7 +144,7 @@ func TestNewLeaderFreesName(t *testing.T) {
 
 func TestOnlyListWithNamesIsRenewed(t *testing.T) {
 	inSwarm(t, func(t *testing.T, s *swarm) {
-		s.wait(3*renewInterval + time.Second)
+		s.wait(3*RenewInterval + time.Second)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.requests["one"] != 4 || s.requests["two"] != 1 {

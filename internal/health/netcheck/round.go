@@ -7,7 +7,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/encryption"
-	"skep/internal/health/netprobe"
 	"skep/internal/state/gossipwire"
 )
 
@@ -35,7 +34,7 @@ func (r *round) run(ctx context.Context, converse Converse, turn int, watched []
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if len(active(r.members)) > 1 {
-		r.number = netprobe.NewRound()
+		r.number = gossipwire.NewRound()
 	}
 	r.each(func(m *member) {
 		var own context.Context
@@ -113,7 +112,7 @@ func (r *round) probe(t test, id uint32, to *member) (p *skep.Probe, err error) 
 		p.Addr, p.Port = to.Addr, gossipwire.Port
 	case skep.Channel_CHANNEL_GOSSIP_UDP:
 		p.Addr, p.Port = to.Addr, gossipwire.Port
-		p.Sealed, err = netprobe.Seal(r.keys, r.number, id)
+		p.Sealed, err = gossipwire.SealProbe(r.keys, r.number, id)
 	}
 	return p, err
 }

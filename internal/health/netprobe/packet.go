@@ -1,11 +1,9 @@
 package netprobe
 
 import (
-	"crypto/rand"
 	"encoding/binary"
 	"net/netip"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state/gossipwire"
 )
@@ -19,13 +17,10 @@ const (
 	// firstEphemeralPort starts the range from which Linux takes the source ports of VXLAN.
 	firstEphemeralPort, ephemeralPorts = 32768, 28000
 
-	// A marker is the number of a round and the ID of a probe. In an ESP packet, those are the SPI and the
-	// sequence number. In a gossip packet, they are the end of the nonce.
-	markerSize   = 8
+	// These are the offsets of a probe's marker. In an ESP packet, it takes the place of the SPI and the sequence number.
 	espMarker    = 0
 	vxlanMarker  = udpHeader + vxlanHeader
-	nonceMarker  = gossipwire.NonceSize - markerSize
-	gossipMarker = udpHeader + gossipwire.NonceOffset + nonceMarker
+	gossipMarker = udpHeader + gossipwire.NonceOffset + gossipwire.NonceMarker
 
 	// smallest is the least that follows the IP header. It leaves room for the headers that a router expects.
 	smallest = 64
@@ -39,35 +34,14 @@ func markerOffsets(protocol int) []int {
 	return []int{vxlanMarker, gossipMarker}
 }
 
-func putMarker(b []byte, round, id uint32) {
-	binary.BigEndian.PutUint32(b, round)
-	binary.BigEndian.PutUint32(b[4:], id)
-}
-
 // probeID returns the ID in a packet of a round, and false for any other packet.
 func probeID(protocol int, round uint32, packet []byte) (uint32, bool) {
 	for _, at := range markerOffsets(protocol) {
-		if len(packet) >= at+markerSize && binary.BigEndian.Uint32(packet[at:]) == round {
+		if len(packet) >= at+gossipwire.MarkerSize && binary.BigEndian.Uint32(packet[at:]) == round {
 			return binary.BigEndian.Uint32(packet[at+4:]), true
 		}
 	}
 	return 0, false
-}
-
-// NewRound returns the number for a round. Its highest bit is set, because small SPIs are reserved and
-// zero means a round without probes.
-func NewRound() uint32 {
-	var b [4]byte
-	_, _ = rand.Read(b[:]) // it never fails
-	return binary.BigEndian.Uint32(b[:]) | 1<<31
-}
-
-// Seal returns the payload of a probe for the gossip port, given the cluster's network keys.
-func Seal(keys []*api.EncryptionKey, round, id uint32) ([]byte, error) {
-	var nonce [gossipwire.NonceSize]byte
-	_, _ = rand.Read(nonce[:nonceMarker])
-	putMarker(nonce[nonceMarker:], round, id)
-	return gossipwire.EmptyPacket(keys, nonce)
 }
 
 func protocolOf(p *skep.Probe) int {
@@ -91,12 +65,12 @@ func packetOf(round uint32, p *skep.Probe, to netip.Addr) []byte {
 	}
 	packet := make([]byte, max(int(p.GetSize())-header, smallest))
 	if p.GetChannel() == skep.Channel_CHANNEL_ESP {
-		putMarker(packet[espMarker:], round, p.GetId())
+		gossipwire.PutMarker(packet[espMarker:], round, p.GetId())
 		return packet
 	}
 	putUDPHeader(packet, firstEphemeralPort+round%ephemeralPorts, p.GetPort())
 	packet[udpHeader] = vxlanHasID
-	putMarker(packet[vxlanMarker:], round, p.GetId())
+	gossipwire.PutMarker(packet[vxlanMarker:], round, p.GetId())
 	return packet
 }
 

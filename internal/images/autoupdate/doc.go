@@ -1,3 +1,2 @@
-// Package autoupdate reads the record of a stack's automatic updates, and finds the images that a stack has rejected.
-// Package nightly writes the record.
+// Package autoupdate finds the images that a stack has rejected, which its automatic updates skip.
 package autoupdate

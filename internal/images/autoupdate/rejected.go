@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/status"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -24,9 +25,9 @@ func Rejected(s *store.Snapshot, stack string) []*skep.RejectedImage {
 	if stack == "" {
 		return nil
 	}
-	services := servicesOf(s, stack)
+	services := status.ServicesOf(s, stack)
 	found := slices.Concat(
-		Of(s, stack).GetRejected(), failedInUpdate(s, stack), failedInDeploys(s, stack), rolledBack(s, stack), rolledBackAlone(services),
+		status.AutoUpdatesOf(s, stack).GetRejected(), failedInUpdate(s, stack), failedInDeploys(s, stack), rolledBack(s, stack), rolledBackAlone(services),
 	)
 	var rejected []*skep.RejectedImage
 	for _, r := range found {

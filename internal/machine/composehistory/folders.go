@@ -17,8 +17,9 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skep/api/skep"
+	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/localengine"
-	"skep/internal/stack/compose"
+	"skep/internal/volumes/mounts"
 )
 
 const maxComposeFolders = 200
@@ -88,7 +89,7 @@ func mountedFolders(containers []container.Summary) map[Folder]string {
 		}
 		around := cmp.Or(strings.TrimSuffix(filepath.Dir(dir), "/"), dir) + "/"
 		for _, m := range c.Mounts {
-			if !strings.HasPrefix(m.Source+"/", around) || !localengine.IsHostPath(m) {
+			if !strings.HasPrefix(m.Source+"/", around) || !hostfolders.IsHostPath(m) {
 				continue
 			}
 			f := folderOf(c, m)
@@ -125,5 +126,5 @@ func holdsNothing(path string) (bool, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
-	return len(slices.DeleteFunc(names, compose.IsPlaceholder)) == 0, nil
+	return len(slices.DeleteFunc(names, mounts.IsPlaceholder)) == 0, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/localengine"
 	"skep/internal/volumes/claims/hostname"
 	"skep/model/swarmname"
@@ -52,7 +53,7 @@ func (r *Recorder) Names(ctx context.Context, l *enginelisting.Listing) (reporte
 
 // hasHadData reports whether c belongs to a Compose service, and has run with a writable mount.
 func hasHadData(c container.Summary) bool {
-	return localengine.IsComposeService(c) && c.State != container.StateCreated && len(localengine.WritableMounts(c.Mounts)) > 0
+	return localengine.IsComposeService(c) && c.State != container.StateCreated && len(hostfolders.WritableMounts(c.Mounts)) > 0
 }
 
 // ReadHostNames returns the host names of the containers with data, by ID. The ID does not tell the name: a tool such as

@@ -15,6 +15,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/localengine"
 )
 
@@ -127,7 +128,7 @@ func nextPredecessors(stored []Predecessor, latest map[composeService]container.
 }
 
 func composeMounts(c container.Summary) (mounts []Mount) {
-	for _, m := range localengine.WritableMounts(c.Mounts) {
+	for _, m := range hostfolders.WritableMounts(c.Mounts) {
 		if !m.Anonymous {
 			mounts = append(mounts, Mount{Source: m.Source, Target: m.Target})
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"skep/internal/machine/hostnet"
-	"skep/manager/gossip"
+	"skep/internal/state/gossipwire"
 )
 
 // gossipPort checks which program holds the engine's gossip port. It reads /proc,
@@ -23,7 +23,7 @@ func (p *gossipPort) check(engineListens bool) error {
 	inode, known := gossipSocket()
 	if inode == 0 {
 		if known && engineListens {
-			return fmt.Errorf("the Docker Engine is not listening on port %d, so overlay networks do not work across nodes: restart dockerd", gossip.Port)
+			return fmt.Errorf("the Docker Engine is not listening on port %d, so overlay networks do not work across nodes: restart dockerd", gossipwire.Port)
 		}
 		return nil
 	}
@@ -31,7 +31,7 @@ func (p *gossipPort) check(engineListens bool) error {
 		p.inode, p.owner = inode, hostnet.SocketOwner(inode)
 	}
 	if p.owner != "" && p.owner != "dockerd" {
-		return fmt.Errorf("port %d, which the Docker Engine needs for overlay networks, is in use by %q: stop that program", gossip.Port, p.owner)
+		return fmt.Errorf("port %d, which the Docker Engine needs for overlay networks, is in use by %q: stop that program", gossipwire.Port, p.owner)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func gossipSocket() (inode uint64, known bool) {
 	v4, err := proc.NetUDP()
 	v6, _ := proc.NetUDP6() // IPv6 may be disabled
 	for _, s := range append(v4, v6...) {
-		if s.LocalPort == gossip.Port {
+		if s.LocalPort == gossipwire.Port {
 			return s.Inode, true
 		}
 	}

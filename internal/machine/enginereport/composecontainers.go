@@ -8,6 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/localengine"
 	"skep/model/swarmname"
 )
@@ -18,7 +19,7 @@ func describeComposeContainers(containers []container.Summary) (running, stopped
 	var withoutData []*skep.ComposeContainer
 	for _, c := range composeServices(containers) {
 		described := describeComposeContainer(c)
-		described.Mounts = slices.DeleteFunc(localengine.WritableMounts(c.Mounts), (*skep.WritableMount).GetAnonymous)
+		described.Mounts = slices.DeleteFunc(hostfolders.WritableMounts(c.Mounts), (*skep.WritableMount).GetAnonymous)
 		switch hasData := len(described.Mounts) > 0; {
 		case localengine.MayWrite(c) && hasData:
 			running = append(running, described)

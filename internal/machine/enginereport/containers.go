@@ -10,6 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/machine/enginelisting"
+	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/localengine"
 	"skep/internal/machine/taskcontainer"
 )
@@ -23,7 +24,7 @@ func describeTasks(l *enginelisting.Listing, kills *taskcontainer.MemoryKills) [
 		}
 		task := &skep.TaskContainer{
 			TaskId: c.Labels[localengine.TaskIDLabel], Name: localengine.NameOf(c), State: skep.TaskContainer_RUNNING,
-			OomKilled: kills.Recent(c.ID), Mounts: localengine.WritableMounts(c.Mounts),
+			OomKilled: kills.Recent(c.ID), Mounts: hostfolders.WritableMounts(c.Mounts),
 		}
 		if c.State == container.StatePaused && !slices.Contains(l.PausedByBackup, c.ID) {
 			task.State = skep.TaskContainer_PAUSED

@@ -17,7 +17,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/volumes"
 	"skep/internal/machine/composehistory"
-	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/imagehistory"
@@ -26,7 +25,7 @@ import (
 	"skep/internal/machine/volumesearch"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/copies"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 )
@@ -41,10 +40,11 @@ type Reporter struct {
 	Images   *imagehistory.Recorder
 	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to.
 	PausedByBackup func() []string
-	Log            *slog.Logger
+	// CheckAssumptions examines whether the engine still does what swarmd relies on.
+	CheckAssumptions func(context.Context, *localengine.Engine, *enginelisting.Listing)
+	Log              *slog.Logger
 
 	copies      copies.Checker
-	checker     enginecheck.Checker
 	anonymous   volumesearch.Searcher // of tasks
 	provisional volumesearch.Provisional
 	// aliases holds what describeNeighbours has read.
@@ -59,19 +59,19 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	if err != nil {
 		return nil, err
 	}
-	var named []inventory.Volume
+	var named []volumerecord.Volume
 	byName := map[string]*skep.ReportedVolume{}
 	mountpoints := map[string]string{}
 	for _, v := range l.Volumes {
 		mountpoints[v.Name] = v.Mountpoint
 		stamped := func(s *skep.VolumeStamp) bool { return s.Volume == v.Name }
 		if !unnamed.IsAnonymousName(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
-			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: volumes.Defined(v.Driver, v.Options)}
+			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: model.IsDefinedVolume(v.Driver, v.Options)}
 			byName[v.Name].Project = fmt.Sprintf("%.200s", cmp.Or(v.Labels[model.StackLabel], v.Labels[localengine.ComposeProjectLabel]))
 			if v.Driver == "local" && len(v.Options) > 0 { // an engine may not know the options of a plugin's volume
 				byName[v.Name].Definition = volumes.Digest(&api.Driver{Options: v.Options})
 			}
-			named = append(named, inventory.Volume{Reported: byName[v.Name], Mountpoint: v.Mountpoint})
+			named = append(named, volumerecord.Volume{Reported: byName[v.Name], Mountpoint: v.Mountpoint})
 		}
 	}
 	addUsers(byName, l.Running)
@@ -98,19 +98,19 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	found.FailingComposeChecks = failingComposeChecks(ctx, r.Engine, request.GetChecksOfProject(), l.OfCompose)
 	found.StaleCopies = r.copies.Stale(ctx, request.GetCopies())
 	found.MoveRecords = r.moveRecords(ctx, l.Info.DockerRootDir, request.GetStamps())
-	r.checker.Examine(ctx, r.Engine, l)
+	r.CheckAssumptions(ctx, r.Engine, l)
 	found.UnmetAssumptions = r.Engine.Assumptions.Unmet()
 	r.Engine.Stamping.Lock()
 	defer r.Engine.Stamping.Unlock()
-	report := inventory.Take(vfs.OS(), named, request.GetStamps())
+	report := Take(vfs.OS(), named, request.GetStamps())
 	report.RunsWatchtower = slices.ContainsFunc(l.Running, isWatchtower)
-	found.Files = inventory.ExamineFiles(named, request.GetFiles())
+	found.Files = ExamineFiles(named, request.GetFiles())
 	found.ComposeContainers, found.StoppedComposeContainers = describeComposeContainers(l.OfCompose)
 	found.ComposeDuplicates = composeDuplicates(l)
 	found.ComposeFolders, found.SmallComposeVolumes = r.Compose.Folders(ctx, l.OfCompose, mountpoints)
 	found.ComposeHostNames = r.Compose.Names(ctx, l)
 	found.TasksWithoutResolver = tasksWithoutResolver(l.Early, readMachineFile)
-	inventory.Fill(report, found)
+	Fill(report, found)
 	return report, nil
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/inventory"
 )
 
 // moveRecords writes the stamps for moved folders and services, and returns their records. They are in the engine's data
@@ -17,7 +16,7 @@ func (r *Reporter) moveRecords(ctx context.Context, dataDir string, stamps []*sk
 		return nil
 	}
 	r.Engine.Stamping.Lock()
-	records, err := inventory.UpdateMoveRecords(vfs.OS(), dataDir, stamps)
+	records, err := UpdateMoveRecords(vfs.OS(), dataDir, stamps)
 	r.Engine.Stamping.Unlock()
 	if err != nil { // a move that waits for its marks reports that
 		r.Log.DebugContext(ctx, "failed to update the records of moves", slog.Any("error", err))

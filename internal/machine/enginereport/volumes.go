@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/access/volumes"
+	"skep/model"
 )
 
 // Volumes names the engine's volumes that have a driver or options. The options stay on the node,
@@ -19,7 +19,7 @@ func (r *Reporter) Volumes(ctx context.Context) (*skep.NodeVolumes, error) {
 	}
 	list := &skep.NodeVolumes{}
 	for _, v := range listed.Items {
-		if volumes.Defined(v.Driver, v.Options) {
+		if model.IsDefinedVolume(v.Driver, v.Options) {
 			list.Defined = append(list.Defined, v.Name)
 		}
 	}

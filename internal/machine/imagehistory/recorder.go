@@ -149,7 +149,7 @@ func (r *Recorder) readUse(ctx context.Context, owner useOwner, containerID stri
 		Project: owner.project, Service: owner.service, Compose: owner.compose,
 		Tag: image.tag, Repository: image.repository, Digests: image.digests, MayBeLocal: image.mayBeLocal, Since: started.UTC(),
 	}
-	for _, m := range localengine.WritableMounts(c.Mounts) {
+	for _, m := range hostfolders.WritableMounts(c.Mounts) {
 		if !m.Anonymous {
 			use.Sources = append(use.Sources, m.Source)
 		}

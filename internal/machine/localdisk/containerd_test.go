@@ -12,6 +12,17 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"skep/internal/machine/localengine"
+)
+
+// These are the names and field numbers of containerd's introspection API.
+const (
+	testContent, testSnapshotter = "io.containerd.content.v1", "io.containerd.snapshotter.v1"
+
+	testResponsePlugins                             = 1
+	testPluginType, testPluginID, testPluginExports = 1, 2, 5
+	testMapKey, testMapValue                        = 1, 2
 )
 
 func field(number protowire.Number, parts ...string) string {
@@ -19,9 +30,9 @@ func field(number protowire.Number, parts ...string) string {
 }
 
 func plugin(kind, id, root string) string {
-	return field(responsePlugins, field(pluginType, kind), field(pluginID, id),
-		field(pluginExports, field(mapKey, "other"), field(mapValue, "/other")),
-		field(pluginExports, field(mapKey, "root"), field(mapValue, root)))
+	return field(testResponsePlugins, field(testPluginType, kind), field(testPluginID, id),
+		field(testPluginExports, field(testMapKey, "other"), field(testMapValue, "/other")),
+		field(testPluginExports, field(testMapKey, "root"), field(testMapValue, root)))
 }
 
 // fakeContainerd answers every call with plugins, and returns the description of an engine that uses it.
@@ -44,9 +55,9 @@ func fakeContainerd(t *testing.T, plugins ...string) (_ system.Info, stop func()
 
 func TestImageDirsAreThoseOfTheEnginesPlugins(t *testing.T) {
 	t.Parallel()
-	info, _ := fakeContainerd(t, plugin(contentPlugin, "content", "/blobs"), plugin(snapshotterPlugin, "native", "/unused"),
-		plugin(snapshotterPlugin, "overlayfs", "/layers"), plugin("io.containerd.metadata.v1", "bolt", "/db"))
-	if got, err := imageDirs(t.Context(), info); err != nil || !slices.Equal(got, []string{"/blobs", "/layers"}) {
+	info, _ := fakeContainerd(t, plugin(testContent, "content", "/blobs"), plugin(testSnapshotter, "native", "/unused"),
+		plugin(testSnapshotter, "overlayfs", "/layers"), plugin("io.containerd.metadata.v1", "bolt", "/db"))
+	if got, err := localengine.ImageDirs(t.Context(), info); err != nil || !slices.Equal(got, []string{"/blobs", "/layers"}) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
@@ -55,7 +66,7 @@ func TestImageDiskIsListedOnceAndOutlivesContainerd(t *testing.T) {
 	t.Parallel()
 	const otherDevice = math.MaxUint64
 	dir := t.TempDir()
-	info, stop := fakeContainerd(t, plugin(contentPlugin, "content", dir), plugin(snapshotterPlugin, "overlayfs", dir+"/."))
+	info, stop := fakeContainerd(t, plugin(testContent, "content", dir), plugin(testSnapshotter, "overlayfs", dir+"/."))
 	var d Disk
 	_, device, err := d.measureDir(dir)
 	if got := d.measureImageDisks(t.Context(), info, device); err != nil || len(got) > 0 {

@@ -42,7 +42,7 @@ type Disk struct {
 	pruning atomic.Bool
 	// low and lowInodes have the paths whose disk is low on space, and on inodes.
 	low, lowInodes sync.Map
-	// imageDirs is containerd's last answer. A low disk must not seem to recover while containerd is slow.
+	// ImageDirs is containerd's last answer. A low disk must not seem to recover while containerd is slow.
 	imageDirs atomic.Pointer[[]string]
 }
 
@@ -91,7 +91,7 @@ func shortNames(containers []container.Summary) map[string]string {
 
 // measureImageDisks describes each file system of the containerd image store other than dataDevice.
 func (d *Disk) measureImageDisks(ctx context.Context, info system.Info, dataDevice uint64) []*skep.EngineDisk {
-	if dirs, err := imageDirs(ctx, info); err == nil {
+	if dirs, err := localengine.ImageDirs(ctx, info); err == nil {
 		d.imageDirs.Store(&dirs)
 	} else if d.imageDirs.Load() == nil {
 		return []*skep.EngineDisk{{Error: localengine.DescribeError(fmt.Errorf("swarmd cannot find the engine's images: %w", err))}}

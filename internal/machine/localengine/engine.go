@@ -17,8 +17,6 @@ import (
 
 	"skep/internal/docker/engineclient"
 	"skep/internal/state/pair"
-	"skep/internal/sys/vfs"
-	"skep/internal/volumes/inventory"
 )
 
 // InfoTimeout limits a request that an engine answers at once.
@@ -86,13 +84,6 @@ func (e *Engine) Containers(ctx context.Context) ([]container.Summary, error) {
 	defer cancel()
 	r, err := e.client.Current(ctx).ContainerList(ctx, client.ContainerListOptions{})
 	return r.Items, err
-}
-
-// EnsureVolumeID returns the ID of the volume at mountpoint; see [inventory.EnsureID].
-func (e *Engine) EnsureVolumeID(mountpoint string) string {
-	e.Stamping.Lock()
-	defer e.Stamping.Unlock()
-	return inventory.EnsureID(vfs.OS(), mountpoint)
 }
 
 // DescribeError returns the text of err in a form that ReportEngine accepts, or "" for nil.

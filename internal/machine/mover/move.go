@@ -18,12 +18,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/access/volumes"
 	"skep/internal/machine/localengine"
 	"skep/internal/machine/volumesearch"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 	"skep/internal/volumes/mirror"
 	"skep/model"
 )
@@ -133,7 +132,7 @@ func findVolume(ctx context.Context, e *localengine.Engine, name string) (*local
 	}
 	v := &localVolume{dir: found.Volume.Mountpoint, containers: users.Items, InspectedVolume: &skep.InspectedVolume{
 		Volume:  &skep.MovedVolume{Name: name, Labels: found.Volume.Labels},
-		Defined: volumes.Defined(found.Volume.Driver, found.Volume.Options),
+		Defined: model.IsDefinedVolume(found.Volume.Driver, found.Volume.Options),
 	}}
 	for _, c := range users.Items {
 		if hasMounts(c) && !localengine.IsTask(c.Labels, c.Names...) {
@@ -143,7 +142,7 @@ func findVolume(ctx context.Context, e *localengine.Engine, name string) (*local
 	if v.Defined {
 		return v, nil
 	}
-	if v.Volume.Id, err = inventory.ID(vfs.OS(), v.dir); err != nil {
+	if v.Volume.Id, err = volumerecord.ID(vfs.OS(), v.dir); err != nil {
 		return nil, model.Errorf(model.Precondition, "swarmd cannot read %s: run it as root, on the engine's host: %w", v.dir, err)
 	}
 	if volumesearch.IsUnwritten(name, v.dir, time.Now().Add(searchTimeout)) {
@@ -313,7 +312,7 @@ func install(ctx context.Context, e *localengine.Engine, moveID string, planned 
 	if err := stage.Install(v.dir); err != nil {
 		return "", err
 	}
-	return e.EnsureVolumeID(v.dir), nil
+	return EnsureVolumeID(e, v.dir), nil
 }
 
 // cleanMove removes the staging volume, and the requested volumes if they are the copies that it has installed.

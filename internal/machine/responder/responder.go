@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/health/netprobe"
 	"skep/internal/sys/backoff"
 	"skep/internal/tunnel"
 	"skep/model"
@@ -35,11 +34,11 @@ type Config struct {
 	FindHeld func(ctx context.Context, taskID string) (tunnel.HeldTask, error)
 	// Dial returns a new connection to the manager that sent an invitation.
 	Dial func(*skep.Invitation) (*grpc.ClientConn, error)
-	// Disk, Engine, Move and Sites are nil without a paired engine.
-	Disk   Disk
-	Engine netprobe.Engine
-	Move   Mover
-	Sites  Sites
+	// Disk, Probe, Move and Sites are nil without a paired engine.
+	Disk  Disk
+	Probe Prober
+	Move  Mover
+	Sites Sites
 	// Backup does this node's part of a backup or a restore.
 	Backup func(context.Context, *skep.NodeBackupRequest) (*skep.NodeBackupReply, error)
 	// ReadCheck returns the last result of the health check of a task. It is nil without a paired engine.

@@ -7,8 +7,6 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
-
-	"skep/internal/sites/siteprobe"
 )
 
 // InspectTask describes the container of a task, even if it has exited.
@@ -27,5 +25,5 @@ func (*Finder) Listening(c container.InspectResponse) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return siteprobe.Listening(os.DirFS(fmt.Sprintf("/proc/%d/net", pid)))
+	return ListeningIn(os.DirFS(fmt.Sprintf("/proc/%d/net", pid)))
 }

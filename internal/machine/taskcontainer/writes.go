@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/access/volumes"
 	"skep/model"
 )
 
@@ -113,7 +112,7 @@ func (f *Finder) sourceOf(ctx context.Context, c *container.InspectResponse, tar
 	if err != nil {
 		return "", fmt.Errorf("ask its Docker Engine for volume %s: %w", m.Name, err)
 	}
-	if volumes.Defined(found.Volume.Driver, found.Volume.Options) { // its mount point is empty while no container runs
+	if model.IsDefinedVolume(found.Volume.Driver, found.Volume.Options) { // its mount point is empty while no container runs
 		return "", model.Errorf(model.Precondition, "volume %s has a driver or options, so its data is elsewhere", m.Name)
 	}
 	return found.Volume.Mountpoint, nil

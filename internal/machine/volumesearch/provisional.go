@@ -11,7 +11,7 @@ import (
 
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // copyTime is how long a file may look new while the engine copies it from the image. It gets its old time afterwards.
@@ -25,7 +25,7 @@ type Provisional struct {
 
 // Describe sets the field Written of the volumes, whose users must be known. A search that takes too long goes on
 // during the next call. Unless the report is routine, a large volume that is or was just in use is searched again.
-func (p *Provisional) Describe(volumes []inventory.Volume, isRoutine bool) {
+func (p *Provisional) Describe(volumes []volumerecord.Volume, isRoutine bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before, now := p.searches, time.Now()
@@ -96,7 +96,7 @@ func newSearch(volume, dir string) (*search, error) {
 
 // hasRecord reports whether a volume has had a claim, and so has data. Writing the record has changed its time of creation.
 func hasRecord(dir string) bool {
-	id, _ := inventory.ID(vfs.OS(), dir)
+	id, _ := volumerecord.ID(vfs.OS(), dir)
 	return id != ""
 }
 

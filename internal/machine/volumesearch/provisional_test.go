@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 )
 
 const builtVolume, jobVolume = "app_web.1.data..build-0123456789ab", "app_sync.state..job"
@@ -40,7 +40,7 @@ func (v *filled) write(name string, age time.Duration) {
 
 func (v *filled) isWritten(isRoutine bool, tasks ...string) bool {
 	reported := &skep.ReportedVolume{Name: v.name, TaskIds: tasks}
-	v.searches.Describe([]inventory.Volume{{Reported: reported, Mountpoint: v.dir}}, isRoutine)
+	v.searches.Describe([]volumerecord.Volume{{Reported: reported, Mountpoint: v.dir}}, isRoutine)
 	return reported.Written
 }
 
@@ -102,7 +102,7 @@ func TestAVolumeThatHasHadAClaimStaysData(t *testing.T) {
 	t.Parallel()
 	v := newFilled(t, builtVolume)
 	v.write("upload", time.Minute)
-	inventory.EnsureID(vfs.OS(), v.dir) // this makes the volume seem newer than the upload
+	volumerecord.EnsureID(vfs.OS(), v.dir) // this makes the volume seem newer than the upload
 	if !v.isWritten(true) || !MayBeWritten(v.dir, time.Now()) || IsUnwritten(v.name, v.dir, time.Now()) {
 		t.Error("it counts as unwritten")
 	}

@@ -19,7 +19,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // maxPasses limits the restic processes that run at once during a pause.
@@ -89,7 +89,7 @@ func (w *Worker) find(ctx context.Context, p *piece) bool {
 }
 
 func checkVolumeID(mountpoint, expected string) error {
-	id, err := inventory.ID(vfs.OS(), mountpoint)
+	id, err := volumerecord.ID(vfs.OS(), mountpoint)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/access/volumes"
 	"skep/internal/backup/restic"
 	"skep/internal/tunnel"
 	"skep/internal/volumes/claims"
@@ -170,7 +169,7 @@ func (w *Worker) locate(ctx context.Context, d *skep.NodeData) (string, error) {
 			return "", errAbsent
 		case err != nil:
 			return "", fmt.Errorf("its engine failed to find it: %w", err)
-		case volumes.Defined(found.Volume.Driver, found.Volume.Options):
+		case model.IsDefinedVolume(found.Volume.Driver, found.Volume.Options):
 			return "", model.Errorf(model.Precondition, "it has driver options, so its data is elsewhere")
 		}
 		path = found.Volume.Mountpoint

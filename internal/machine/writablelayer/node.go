@@ -15,7 +15,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/machine/hiddencontainers"
-	"skep/internal/machine/localdisk"
 	"skep/internal/machine/localengine"
 	"skep/internal/machine/taskguard"
 )
@@ -208,7 +207,7 @@ func (b *batch) layerOf(ctx context.Context, c *container.InspectResponse) (laye
 		if err != nil {
 			return "", err
 		}
-		if dir, err = localdisk.SnapshotUpperDir(ctx, info, c.ID); err != nil {
+		if dir, err = localengine.SnapshotUpperDir(ctx, info, c.ID); err != nil {
 			return "", err
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/sites/site"
-	"skep/internal/sites/siteprobe"
 	"skep/internal/sites/verdict"
 	"skep/store"
 )
@@ -114,7 +113,7 @@ func (s *Server) askProxy(ctx context.Context, visits []*visit) {
 	for _, v := range visits {
 		request.Requests = append(request.Requests, v.request)
 	}
-	batches := 1 + len(visits)/siteprobe.Concurrency
+	batches := 1 + len(visits)/verdict.Concurrency
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout+time.Duration(batches)*verdict.RequestTimeout)
 	defer cancel()
 	reply := s.ask(ctx, proxy.Machine, &skep.ManagerMessage{Message: &skep.ManagerMessage_RequestSites{RequestSites: request}})

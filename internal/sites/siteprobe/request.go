@@ -21,8 +21,6 @@ import (
 const (
 	// UserAgent lets an operator recognize the requests in an access log.
 	UserAgent = "Skep-site-check"
-	// Concurrency is the number of sites that are requested at a time.
-	Concurrency = 32
 
 	// maxResponse is how much of a response is read at most.
 	maxResponse = 256 << 10
@@ -40,7 +38,7 @@ type Dial func(ctx context.Context, port uint32) (net.Conn, error)
 func (c *Client) Request(ctx context.Context, dial Dial, r *skep.NodeRequestSites) *skep.NodeSiteAnswers {
 	answers := make([]*skep.SiteAnswer, len(r.GetRequests()))
 	var group errgroup.Group
-	group.SetLimit(Concurrency)
+	group.SetLimit(verdict.Concurrency)
 	for i, request := range r.GetRequests() {
 		group.Go(func() error {
 			if request.GetJudgedTaskId() != "" {

@@ -21,13 +21,6 @@ const (
 	adviceForData  = "add :ro if the service only reads it; otherwise mount a folder that is missing or empty here, which becomes a volume"
 )
 
-// IsPlaceholder reports whether a file only keeps a folder in version control, or belongs to a file manager.
-func IsPlaceholder(name string) bool {
-	return slices.Contains([]string{
-		".git", ".gitkeep", ".gitignore", ".hgkeep", ".keep", ".empty", ".placeholder", ".DS_Store", "Thumbs.db", "desktop.ini",
-	}, name)
-}
-
 // LooksLikeFile reports whether a path that does not exist was meant to be a file.
 func LooksLikeFile(path string) bool {
 	return slices.Contains(strings.Fields(".cfg .cnf .conf .crt .db .env .ini .json .key .pem .sh .sql .sqlite .toml "+
@@ -45,7 +38,7 @@ func walk(root string, skip func(path string) bool, visit func(path string, entr
 	}
 	return filepath.WalkDir(resolved, func(found string, entry fs.DirEntry, err error) error {
 		path := root + strings.TrimPrefix(found, resolved)
-		switch skipped := path != root && (IsPlaceholder(entry.Name()) || skip(path)); {
+		switch skipped := path != root && (mounts.IsPlaceholder(entry.Name()) || skip(path)); {
 		case skipped && entry.IsDir():
 			return fs.SkipDir
 		case skipped:

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/internal/stack/checkout"
+	"skep/internal/volumes/mounts"
 )
 
 // This file finds the folders that lack what a service has now, as those of a fresh clone do.
@@ -56,7 +57,7 @@ func namesIn(dir string) []string {
 	entries, _ := os.ReadDir(dir) // a file or an unreadable folder has none to compare
 	var names []string
 	for _, e := range entries {
-		if !IsPlaceholder(e.Name()) && hasFiles(filepath.Join(dir, e.Name()), skipNothing) {
+		if !mounts.IsPlaceholder(e.Name()) && hasFiles(filepath.Join(dir, e.Name()), skipNothing) {
 			names = append(names, e.Name())
 		}
 	}

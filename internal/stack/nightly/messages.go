@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/images/autoupdate"
+	"skep/internal/health/status"
 	"skep/internal/text/escape"
 	"skep/store"
 )
@@ -43,7 +43,7 @@ func newerTagsMessage(stack, tag string, newer []string) *skep.Notification {
 }
 
 func outcomeMessage(s *store.Snapshot, u *skep.UnattendedUpdate) *skep.Notification {
-	cause, log := autoupdate.Failure(s, u)
+	cause, log := status.UpdateFailure(s, u)
 	p := &skep.Problem{
 		Id: "update-result/" + u.Stack, Severity: skep.Problem_NOTE, Stack: u.Stack,
 		What: "the automatic update of stack " + u.Stack + " " + resultText(s, u), Why: fmt.Sprintf("%.600s", cause), Next: nextText(s, u),
@@ -58,7 +58,7 @@ func outcomeMessage(s *store.Snapshot, u *skep.UnattendedUpdate) *skep.Notificat
 			title, p.Severity = "Warning: ", skep.Problem_WARNING
 		}
 	}
-	lines := []string{title + p.What, "Images: " + autoupdate.Changes(s, u)}
+	lines := []string{title + p.What, "Images: " + status.UpdateChanges(s, u)}
 	if p.Why != "" {
 		lines = append(lines, "Why: "+p.Why)
 	}
@@ -93,7 +93,7 @@ func resultText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 
 // outcomeText is resultText with the cause.
 func outcomeText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
-	cause, _ := autoupdate.Failure(s, u)
+	cause, _ := status.UpdateFailure(s, u)
 	if cause == "" {
 		return resultText(s, u)
 	}

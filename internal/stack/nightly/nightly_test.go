@@ -18,6 +18,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/feature"
 	"skep/internal/health"
+	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
 	"skep/internal/images/outdated"
 	"skep/internal/stack/nightly"
@@ -218,7 +219,7 @@ func (w *swarm) status() string {
 }
 
 func (w *swarm) news() (texts []string) {
-	for _, m := range autoupdate.Of(w.Store.Read(), "shop").GetNews() {
+	for _, m := range status.AutoUpdatesOf(w.Store.Read(), "shop").GetNews() {
 		texts = append(texts, m.Text)
 	}
 	return texts
@@ -509,7 +510,7 @@ func TestImageThatHasFailedInAUsersDeployIsRejected(t *testing.T) {
 			})
 			w.digests["app:1"] = "v2"
 			w.nights(1)
-			rejected := autoupdate.Of(w.Store.Read(), "shop").Rejected
+			rejected := status.AutoUpdatesOf(w.Store.Read(), "shop").Rejected
 			if wasTried := len(w.started) > 0; wasTried == c.isRejected || (len(rejected) > 0) != c.isRejected {
 				t.Errorf("got the updates %q, and the rejected images %v", w.started, rejected)
 			}
@@ -708,7 +709,7 @@ func TestRecordGoesWithItsStack(t *testing.T) {
 	w.deploy("shop_web", "app:1", "weekly")
 	w.contains(w.status(), "at Sun 2030-01-06 04:")
 	w.Draw(t, "remove service shop_web")
-	if w.step(); autoupdate.Of(w.Store.Read(), "shop") != nil {
+	if w.step(); status.AutoUpdatesOf(w.Store.Read(), "shop") != nil {
 		t.Error("the record has stayed")
 	}
 }

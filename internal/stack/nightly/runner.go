@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/feature"
+	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
 	"skep/internal/images/outdated"
 	"skep/internal/stack/object"
@@ -107,7 +108,7 @@ func stacksOf(s *store.Snapshot) []string {
 // edit changes the record of a stack, and creates it if necessary. Only the Runner writes records, so no change is lost.
 func (r *Runner) edit(ctx context.Context, stack string, change func(*store.Snapshot, *skep.AutoUpdates)) error {
 	s := r.Store.Read()
-	record := autoupdate.Of(s, stack)
+	record := status.AutoUpdatesOf(s, stack)
 	before := proto.CloneOf(record)
 	if record == nil {
 		record = &skep.AutoUpdates{Stack: stack, SettledId: object.UpdateOf(s, stack).GetId()}

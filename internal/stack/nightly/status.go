@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/feature"
-	"skep/internal/images/autoupdate"
+	"skep/internal/health/status"
 	"skep/internal/observe/describe"
 	"skep/internal/stack/leader"
 	"skep/internal/stack/object"
@@ -20,16 +20,16 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 	if len(tags) == 0 {
 		return nil
 	}
-	status, last := &skep.AutoUpdateStatus{}, object.UpdateOf(s, stack)
+	report, last := &skep.AutoUpdateStatus{}, object.UpdateOf(s, stack)
 	if isUpdating(s, stack) {
-		status.Next = []string{"running now: " + autoupdate.Changes(s, last)}
-		return status
+		report.Next = []string{"running now: " + status.UpdateChanges(s, last)}
+		return report
 	}
 	if last != nil {
-		status.LastAt, status.Last = last.PhaseSince, lastText(s, last)
+		report.LastAt, report.Last = last.PhaseSince, lastText(s, last)
 	}
 	for _, t := range tags {
-		record := autoupdate.Of(s, stack)
+		record := status.AutoUpdatesOf(s, stack)
 		text := t.name + " " + forecast(s, t, record, now)
 		if obstacle := leader.LastingObstacle(s, stack, t.serviceNames()); obstacle != "" {
 			text += "; if it fails, its data cannot return automatically, because " + obstacle
@@ -37,9 +37,9 @@ func Status(s *store.Snapshot, stack string, now time.Time) *skep.AutoUpdateStat
 		if newer := entryOf(record, t.name).GetNewerTags(); len(newer) > 0 {
 			text += "; newer tags: " + strings.Join(newer, ", ")
 		}
-		status.Next = append(status.Next, text)
+		report.Next = append(report.Next, text)
 	}
-	return status
+	return report
 }
 
 func (t *tag) serviceNames() (names []string) {
@@ -51,11 +51,11 @@ func (t *tag) serviceNames() (names []string) {
 
 // lastText describes an update that has ended. It has the whole cause, whose end says what has become of the data.
 func lastText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
-	text := autoupdate.Changes(s, u) + " " + resultText(s, u)
-	if cause, _ := autoupdate.Failure(s, u); cause != "" {
+	text := status.UpdateChanges(s, u) + " " + resultText(s, u)
+	if cause, _ := status.UpdateFailure(s, u); cause != "" {
 		text += ": " + cause
 	}
-	if autoupdate.Of(s, u.Stack).GetAwaitsOwner() && u.Command != "" {
+	if status.AutoUpdatesOf(s, u.Stack).GetAwaitsOwner() && u.Command != "" {
 		text += "; '" + u.Command + "' takes it back"
 	}
 	return text

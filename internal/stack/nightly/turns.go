@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/images/autoupdate"
+	"skep/internal/health/status"
 	"skep/internal/stack/object"
 	"skep/model"
 	"skep/store"
@@ -116,7 +116,7 @@ func (r *Runner) start(ctx context.Context, stack string, images map[string]stri
 			return
 		}
 		u := refusedUpdate(s, stack, images, refusal)
-		cause, _ := autoupdate.Failure(s, u)
+		cause, _ := status.UpdateFailure(s, u)
 		endTurn(f, skip, "the update could not start: "+cause)
 		if model.KindOf(refusal) == model.Invalid { // its plan has a problem, which will not pass by itself
 			r.announceOnce(record, f, outcomeMessage(s, u))

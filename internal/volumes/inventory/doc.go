@@ -1,9 +1,7 @@
 // Package inventory finds out which local volumes the paired engines have. Package claims has the rules that
 // compare the reports with the claims.
 //
-// On a node, [Take] writes the leader's stamps to a record beside each claimed volume's data, and lists the
-// volumes. It never touches their contents, and writes nothing to a volume without a claim. [UpdateMoveRecords] does the
-// same for the folders of moved services, in one file for all. [Fill] adds the other sections, as far as the report has room.
+// Package enginereport answers on the node.
 //
 // On the leader, [Server.Run] asks every 15 seconds, when the claims on a node change, and when the scheduler is
 // about to start a task. It answers each of the scheduler's requests, if only with a failure, so a node that does

@@ -21,6 +21,9 @@ import (
 // A caller waits for currentTimeout, or for sizeTimeout if the engines measure their volumes.
 const currentTimeout, sizeTimeout = 5 * time.Second, 5 * time.Minute
 
+// MaxReportBytes bounds what one node adds to the replicated state.
+const MaxReportBytes = 256 << 10
+
 // Server collects the reports and implements the LocalVolumes service. All fields but ForStack are required.
 type Server struct {
 	skep.UnimplementedLocalVolumesServer
@@ -45,7 +48,7 @@ func (s *Server) ask(
 		return nil, model.Errorf(model.Unavailable, "its swarmd sent no reply within %v", timeout)
 	case err != nil:
 		return nil, model.Errorf(model.KindOf(err), "%.500s", err.Error())
-	case report == nil || proto.Size(report) > maxReportBytes: // an empty reply would contradict every claim
+	case report == nil || proto.Size(report) > MaxReportBytes: // an empty reply would contradict every claim
 		return nil, model.Errorf(model.Unknown, "its swarmd sent an invalid report")
 	default:
 		return report, nil

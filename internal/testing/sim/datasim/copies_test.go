@@ -9,8 +9,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/health"
 	"skep/internal/health/explain"
+	"skep/internal/machine/enginereport"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // loss returns what the swarm says that discarding the copy on m may lose.
@@ -158,8 +159,8 @@ func TestNothingFollowsAReplicaThatWasScaledAway(t *testing.T) {
 func (w *world) mark(m *machine, mark *skep.VolumeMark) {
 	mark.Source, mark.Service, mark.Slot = "data", "db", 1
 	w.volumeOn(m, "data")
-	volume := inventory.Volume{Reported: &skep.ReportedVolume{Name: "data"}, Mountpoint: mountpoint("data")}
-	inventory.Take(m.disk, []inventory.Volume{volume}, []*skep.VolumeStamp{{Volume: "data", Mark: mark}})
+	volume := volumerecord.Volume{Reported: &skep.ReportedVolume{Name: "data"}, Mountpoint: mountpoint("data")}
+	enginereport.Take(m.disk, []volumerecord.Volume{volume}, []*skep.VolumeStamp{{Volume: "data", Mark: mark}})
 }
 
 func TestMarksOfOtherSwarms(t *testing.T) {

@@ -10,12 +10,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/machine/enginereport"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
@@ -94,7 +95,7 @@ func (m *machine) withID(ids map[string]string, volume string) map[string]string
 	if m.omitsIDs {
 		return nil
 	}
-	all := map[string]string{volume: inventory.EnsureID(m.disk, mountpoint(volume))}
+	all := map[string]string{volume: volumerecord.EnsureID(m.disk, mountpoint(volume))}
 	maps.Copy(all, ids)
 	return all
 }
@@ -268,7 +269,7 @@ func (w *world) ask(m *machine) {
 		return
 	}
 	w.stopSlowly(m)
-	var volumes []inventory.Volume
+	var volumes []volumerecord.Volume
 	for _, name := range slices.Sorted(maps.Keys(m.volumes)) {
 		if path.IsAbs(name) {
 			continue
@@ -280,10 +281,10 @@ func (w *world) ask(m *machine) {
 				reported.TaskIds = append(reported.TaskIds, id)
 			}
 		}
-		volumes = append(volumes, inventory.Volume{Reported: reported, Mountpoint: mountpoint(name)})
+		volumes = append(volumes, volumerecord.Volume{Reported: reported, Mountpoint: mountpoint(name)})
 	}
-	m.answer.report, m.answer.shows = inventory.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
-	inventory.Fill(m.answer.report, &skep.VolumeReport{
+	m.answer.report, m.answer.shows = enginereport.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
+	enginereport.Fill(m.answer.report, &skep.VolumeReport{
 		MoveRecords: w.moveRecords(m, m.answer.request.Stamps),
 		Containers:  m.reportedContainers(),
 	})

@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/move"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/inventory/volumerecord"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -141,7 +141,7 @@ func (mv *mover) outcome() error {
 }
 
 func idOf(m *machine, volume string) string {
-	id, _ := inventory.ID(m.disk, mountpoint(volume))
+	id, _ := volumerecord.ID(m.disk, mountpoint(volume))
 	return id
 }
 

@@ -1,4 +1,4 @@
-package inventory
+package enginereport
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
+	"skep/internal/volumes/inventory/volumerecord"
 )
 
 func TestExamineFiles(t *testing.T) {
@@ -24,7 +25,7 @@ func TestExamineFiles(t *testing.T) {
 		requested = append(requested, &skep.VolumeFile{Volume: "v", Path: path})
 	}
 	got := map[string]bool{}
-	for _, f := range ExamineFiles([]Volume{{Reported: &skep.ReportedVolume{Name: "v"}, Mountpoint: dir}}, requested) {
+	for _, f := range ExamineFiles([]volumerecord.Volume{{Reported: &skep.ReportedVolume{Name: "v"}, Mountpoint: dir}}, requested) {
 		got[f.Path] = f.HasContent
 	}
 	if !maps.Equal(got, want) {

@@ -1,4 +1,4 @@
-package inventory
+package enginereport
 
 import (
 	"errors"
@@ -9,14 +9,15 @@ import (
 	"syscall"
 
 	"skep/api/skep"
+	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // ExamineFiles describes those of the requested files that it can examine.
-func ExamineFiles(volumes []Volume, requested []*skep.VolumeFile) (files []*skep.VolumeFile) {
+func ExamineFiles(volumes []volumerecord.Volume, requested []*skep.VolumeFile) (files []*skep.VolumeFile) {
 	for _, f := range requested {
 		found := &skep.VolumeFile{Volume: f.Volume, Path: f.Path}
 		var err error
-		if i := slices.IndexFunc(volumes, func(v Volume) bool { return v.Reported.Name == f.Volume }); i >= 0 {
+		if i := slices.IndexFunc(volumes, func(v volumerecord.Volume) bool { return v.Reported.Name == f.Volume }); i >= 0 {
 			if volumes[i].Reported.Defined {
 				continue
 			}

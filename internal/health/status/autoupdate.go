@@ -1,4 +1,4 @@
-package autoupdate
+package status
 
 import (
 	"strings"
@@ -17,21 +17,21 @@ import (
 // maxLogLines and maxLogLine, in characters, keep a message within the limits of the chat services.
 const maxLogLines, maxLogLine = 10, 200
 
-// Of returns a copy of the record of a stack, or nil.
-func Of(s *store.Snapshot, stack string) *skep.AutoUpdates {
+// AutoUpdatesOf returns a copy of the record of a stack, or nil.
+func AutoUpdatesOf(s *store.Snapshot, stack string) *skep.AutoUpdates {
 	record, _ := collection.AutoUpdates().Get(s, state.AutoUpdatesID(stack))
 	return record
 }
 
-// Changes describes the images of an update, with their versions if those are known.
-func Changes(s *store.Snapshot, u *skep.UnattendedUpdate) string {
-	return describe.ImageChanges(u, Of(s, u.Stack).GetVersions())
+// UpdateChanges describes the images of an update, with their versions if those are known.
+func UpdateChanges(s *store.Snapshot, u *skep.UnattendedUpdate) string {
+	return describe.ImageChanges(u, AutoUpdatesOf(s, u.Stack).GetVersions())
 }
 
-// Failure returns the cause and the last log lines of an update, without the stack's confidential values.
-func Failure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, log []string) {
+// UpdateFailure returns the cause and the last log lines of an update, without the stack's confidential values.
+func UpdateFailure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, log []string) {
 	var specs []*api.ServiceSpec
-	for _, svc := range servicesOf(s, u.Stack) {
+	for _, svc := range ServicesOf(s, u.Stack) {
 		specs = append(specs, redact.SpecsOf(s, svc.GetId())...)
 	}
 	values := redact.NewFinder(s).Specs(specs...)
@@ -44,7 +44,7 @@ func Failure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, log []s
 	return escape.Line(values.Message(u.Cause)), log[max(0, len(log)-maxLogLines):]
 }
 
-func servicesOf(s *store.Snapshot, stack string) (services []*api.Service) {
+func ServicesOf(s *store.Snapshot, stack string) (services []*api.Service) {
 	for svc := range s.Services.All() {
 		if claims.StackOf(svc) == stack {
 			services = append(services, svc)

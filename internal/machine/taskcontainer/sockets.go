@@ -1,4 +1,4 @@
-package siteprobe
+package taskcontainer
 
 import (
 	"errors"
@@ -15,9 +15,9 @@ const (
 	dockerResolver = "127.0.0.11"
 )
 
-// Listening returns the addresses of the listening TCP sockets in a process's network namespace. net is the
+// ListeningIn returns the addresses of the listening TCP sockets in a process's network namespace. net is the
 // content of /proc/PID/net.
-func Listening(net fs.FS) ([]string, error) {
+func ListeningIn(net fs.FS) ([]string, error) {
 	v4, err := listeners(net, "tcp")
 	if err != nil {
 		return nil, err

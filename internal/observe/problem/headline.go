@@ -1,11 +1,10 @@
-package describe
+package problem
 
 import (
 	"cmp"
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/observe/problem"
 )
 
 // Headline returns the sentence with which a health report opens: the worst thing that is true.
@@ -20,7 +19,7 @@ func Leaderless(node *skep.StatusResponse, reason string) *skep.ClusterHealthRes
 		Verdict: "The swarm cannot be changed: it has no leader.",
 		Problems: []*skep.Problem{{
 			Severity: skep.Problem_CRITICAL, What: "there is no leader", Why: reason,
-			Next: problem.QuorumLost.Remedy(""),
+			Next: QuorumLost.Remedy(""),
 		}},
 	}
 	if node.State == skep.StatusResponse_LOCKED {

@@ -1,4 +1,4 @@
-package reservednames
+package reservednamesnode
 
 import (
 	"bytes"
@@ -15,24 +15,18 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/docker/reservednames"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 )
 
 const (
-	// ImageName is that of all placeholders. It is in a reserved domain, so that no tool looks for it in a registry.
-	ImageName = "skep.invalid/placeholder:latest"
-	// projectLabel marks a placeholder, and holds the name of its project.
-	projectLabel = "skep.placeholder-of"
 	// advice appears in the errors of Docker and Compose, as a name, a command or a path.
 	advice = "runs-under-skep--use-swarmctl"
 	// impossibleMount cannot be created. So the placeholder never starts, and neither does a container that takes its
 	// volumes in order to save the data.
 	impossibleMount = "/dev/null/this-service-" + advice + ":/" + advice
 )
-
-// RemoveCommand removes the placeholders of a machine whose swarmd no longer keeps them.
-const RemoveCommand = "docker container prune --force --filter label=" + projectLabel
 
 // placeholder describes a container that never starts.
 type placeholder struct {
@@ -55,7 +49,7 @@ func placeholdersFor(reservations []*skep.NameReservation) map[string]placeholde
 // labels returns none by which Compose would take p for the container of a service. Nor has it a working directory, by
 // which swarmd finds the containers of Compose.
 func (p placeholder) labels() map[string]string {
-	labels := map[string]string{projectLabel: p.project, state.WatchtowerEnableLabel: "false"}
+	labels := map[string]string{reservednames.ProjectLabel: p.project, state.WatchtowerEnableLabel: "false"}
 	if p.isNotice {
 		labels[state.ComposeProjectLabel] = p.project
 		labels[state.ComposeServiceLabel] = advice
@@ -78,7 +72,7 @@ func RemoveAll(ctx context.Context, docker *client.Client) error {
 // modifies wanted, and brings foreign up to date.
 func reconcile(ctx context.Context, docker *client.Client, wanted, foreign map[string]placeholder) error {
 	maps.DeleteFunc(foreign, func(name string, p placeholder) bool { return wanted[name] != p })
-	found, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", projectLabel)})
+	found, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", reservednames.ProjectLabel)})
 	if err != nil {
 		return fmt.Errorf("list the placeholders: %w", err)
 	}
@@ -89,7 +83,7 @@ func reconcile(ctx context.Context, docker *client.Client, wanted, foreign map[s
 			continue
 		}
 		name := plainName(c.Names[0])
-		if p, isWanted := wanted[name]; isWanted && p.project == c.Labels[projectLabel] {
+		if p, isWanted := wanted[name]; isWanted && p.project == c.Labels[reservednames.ProjectLabel] {
 			delete(wanted, name)
 			continue
 		}
@@ -113,7 +107,7 @@ func reconcile(ctx context.Context, docker *client.Client, wanted, foreign map[s
 		}
 	}
 	if !needsImage && len(found.Items) > 0 {
-		_, _ = docker.ImageRemove(ctx, ImageName, client.ImageRemoveOptions{}) // it takes no space, and any prune removes it
+		_, _ = docker.ImageRemove(ctx, reservednames.ImageName, client.ImageRemoveOptions{}) // it takes no space, and any prune removes it
 	}
 	return errors.Join(failures...)
 }
@@ -134,7 +128,7 @@ func byUrgency(wanted map[string]placeholder) []string {
 func create(ctx context.Context, docker *client.Client, name string, p placeholder) error {
 	options := client.ContainerCreateOptions{
 		Name:       name,
-		Config:     &container.Config{Image: ImageName, Cmd: []string{advice}, Labels: p.labels()},
+		Config:     &container.Config{Image: reservednames.ImageName, Cmd: []string{advice}, Labels: p.labels()},
 		HostConfig: &container.HostConfig{NetworkMode: "none", Binds: []string{impossibleMount}},
 	}
 	_, err := docker.ContainerCreate(ctx, options)
@@ -142,7 +136,7 @@ func create(ctx context.Context, docker *client.Client, name string, p placehold
 		return err
 	}
 	// The error can be of any kind, because a prune can remove the image during the creation.
-	if _, lookupErr := docker.ImageInspect(ctx, ImageName); !errdefs.IsNotFound(lookupErr) {
+	if _, lookupErr := docker.ImageInspect(ctx, reservednames.ImageName); !errdefs.IsNotFound(lookupErr) {
 		return err
 	}
 	if err := importImage(ctx, docker); err != nil {
@@ -164,7 +158,7 @@ func resolveConflict(ctx context.Context, docker *client.Client, name string, p 
 		return false, err
 	}
 	c := inspected.Container
-	if isPlaceholder := c.Config.Labels[projectLabel] != ""; isPlaceholder {
+	if isPlaceholder := c.Config.Labels[reservednames.ProjectLabel] != ""; isPlaceholder {
 		return false, nil
 	}
 	if project := c.Config.Labels[state.ComposeProjectLabel]; project != p.project {
@@ -187,7 +181,7 @@ func resolveConflict(ctx context.Context, docker *client.Client, name string, p 
 func importImage(ctx context.Context, docker *client.Client) error {
 	const emptyArchiveBytes = 1024
 	source := client.ImageImportSource{Source: bytes.NewReader(make([]byte, emptyArchiveBytes)), SourceName: "-"}
-	progress, err := docker.ImageImport(ctx, source, ImageName, client.ImageImportOptions{})
+	progress, err := docker.ImageImport(ctx, source, reservednames.ImageName, client.ImageImportOptions{})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package reservednames
+package reservednamesnode
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package inventory
+package enginereport
 
 import (
 	"slices"
@@ -8,14 +8,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"skep/api/skep"
+	"skep/internal/volumes/inventory"
 )
 
-const (
-	// maxReportBytes bounds what one node adds to the replicated state.
-	maxReportBytes = 256 << 10
-	// framing is the most that a report adds to the size of one of its entries.
-	framing = 8
-)
+// framing is the most that a report adds to the size of one of its entries.
+const framing = 8
 
 // section is a list in a report.
 type section struct {
@@ -63,7 +60,7 @@ func Fill(report, found *skep.VolumeReport) {
 		return strings.Compare(a.TaskId, b.TaskId)
 	})
 
-	room := maxReportBytes - proto.Size(report) - framing // for containers_complete
+	room := inventory.MaxReportBytes - proto.Size(report) - framing // for containers_complete
 	for _, s := range sections {
 		room = s.copyFitting(report, found, room)
 	}

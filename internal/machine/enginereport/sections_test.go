@@ -1,4 +1,4 @@
-package inventory
+package enginereport
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"skep/api/skep"
+	"skep/internal/volumes/inventory"
 )
 
 func taskContainers(count int) (containers []*skep.TaskContainer) {
@@ -34,7 +35,7 @@ func listsOfReport() (lists []protoreflect.FieldDescriptor) {
 // flood gives a list so many large entries that it alone would overfill a report.
 func flood(report *skep.VolumeReport, field protoreflect.FieldDescriptor) {
 	const entries = 100
-	text := strings.Repeat("x", 2*maxReportBytes/entries)
+	text := strings.Repeat("x", 2*inventory.MaxReportBytes/entries)
 	list := report.ProtoReflect().Mutable(field).List()
 	for range entries {
 		if field.Kind() == protoreflect.StringKind {
@@ -50,7 +51,7 @@ func TestAReportSaysWhetherItHasAllContainers(t *testing.T) {
 	for count, complete := range map[int]bool{0: true, 100: true, 2000: false} {
 		report := &skep.VolumeReport{}
 		Fill(report, &skep.VolumeReport{Containers: taskContainers(count)})
-		if report.ContainersComplete != complete || proto.Size(report) > maxReportBytes {
+		if report.ContainersComplete != complete || proto.Size(report) > inventory.MaxReportBytes {
 			t.Errorf("of %d containers, got %d in %d bytes, complete: %t",
 				count, len(report.Containers), proto.Size(report), report.ContainersComplete)
 		}
@@ -70,7 +71,7 @@ func TestTheContainersOfTasksGiveWayOnlyToVolumesAndMoveRecords(t *testing.T) {
 	if len(report.Containers) != 1000 || !report.ContainersComplete {
 		t.Errorf("got %d of 1000 containers, complete: %t", len(report.Containers), report.ContainersComplete)
 	}
-	if size := proto.Size(report); size > maxReportBytes {
+	if size := proto.Size(report); size > inventory.MaxReportBytes {
 		t.Errorf("the report has %d bytes", size)
 	}
 }
@@ -81,7 +82,7 @@ func TestEveryListIsReportedAsFarAsThereIsRoom(t *testing.T) {
 		report, found := &skep.VolumeReport{}, &skep.VolumeReport{}
 		flood(found, field)
 		Fill(report, found)
-		if size := proto.Size(report); size < maxReportBytes*9/10 || size > maxReportBytes {
+		if size := proto.Size(report); size < inventory.MaxReportBytes*9/10 || size > inventory.MaxReportBytes {
 			t.Errorf("with too many %s, the report has %d bytes; each list needs a row in sections", field.Name(), size)
 		}
 	}

@@ -1,4 +1,4 @@
-package inventory
+package volumerecord
 
 import (
 	"cmp"
@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/inventory"
 )
 
 // recordName is the file beside a volume's _data directory.
@@ -27,39 +27,8 @@ type Volume struct {
 	Mountpoint string
 }
 
-// Take writes the stamps, and returns the report of the volumes. A record that cannot be written stays as it is.
-// Calls with stamps must not overlap with each other or with [EnsureID].
-func Take(disk vfs.FS, volumes []Volume, stamps []*skep.VolumeStamp) *skep.VolumeReport {
-	byVolume := map[string][]*skep.VolumeStamp{}
-	for _, stamp := range stamps {
-		byVolume[stamp.Volume] = append(byVolume[stamp.Volume], stamp)
-	}
-	var all []*skep.ReportedVolume
-	for _, v := range volumes {
-		if !v.Reported.Defined {
-			var err error
-			v.Reported.Record, err = updateRecord(disk, v.Mountpoint, byVolume[v.Reported.Name])
-			v.Reported.Unreadable = err != nil
-		}
-		all = append(all, v.Reported)
-	}
-	rank := func(v *skep.ReportedVolume) int { return -min(len(byVolume[v.Name])+len(v.GetRecord().GetMarks()), 1) }
-	byName := func(a, b *skep.ReportedVolume) int { return strings.Compare(a.Name, b.Name) }
-	slices.SortFunc(all, func(a, b *skep.ReportedVolume) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), byName(a, b)) })
-	report, size := &skep.VolumeReport{}, framing
-	for _, v := range all {
-		if size += proto.Size(v) + framing; size > maxReportBytes {
-			report.Incomplete = true
-			break
-		}
-		report.Volumes = append(report.Volumes, v)
-	}
-	slices.SortFunc(report.Volumes, byName)
-	return report
-}
-
-// updateRecord applies stamps to the record of a volume, and returns what is on the disk afterwards.
-func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*skep.VolumeRecord, error) {
+// Update applies stamps to the record of a volume, and returns what is on the disk afterwards.
+func Update(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*skep.VolumeRecord, error) {
 	stored, err := readRecord(disk, mountpoint)
 	if err != nil {
 		return nil, err
@@ -88,7 +57,7 @@ func ID(disk vfs.FS, mountpoint string) (string, error) {
 // EnsureID returns the ID of the volume at mountpoint, and creates its record if it has none. The result is empty if
 // the record cannot be read or written. Calls must not overlap, or a volume may get two IDs.
 func EnsureID(disk vfs.FS, mountpoint string) string {
-	record, _ := updateRecord(disk, mountpoint, []*skep.VolumeStamp{{}})
+	record, _ := Update(disk, mountpoint, []*skep.VolumeStamp{{}})
 	return record.GetId()
 }
 
@@ -111,7 +80,7 @@ func readRecord(disk vfs.FS, mountpoint string) (*skep.VolumeRecord, error) {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.NewSectionReader(f, 0, maxReportBytes))
+	data, err := io.ReadAll(io.NewSectionReader(f, 0, inventory.MaxReportBytes))
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package reservednames
+package reservednamesnode
 
 import (
 	"context"
@@ -13,12 +13,13 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/docker/reservednames"
 	"skep/internal/sys/backoff"
 )
 
 const (
 	// listLifetime is how long a Holder follows a list that no leader renews.
-	listLifetime = 5 * renewInterval
+	listLifetime = 5 * reservednames.RenewInterval
 	passTimeout  = time.Minute
 )
 
@@ -147,7 +148,7 @@ func (l *receivedList) isAffectedBy(event events.Message) bool {
 	if event.Type == events.NetworkEventType {
 		return event.Action == events.ActionCreate && attributes["type"] == bridgeDriver && l.overlays[attributes["name"]] != ""
 	}
-	if event.Action == events.ActionCreate && attributes[projectLabel] != "" {
+	if event.Action == events.ActionCreate && attributes[reservednames.ProjectLabel] != "" {
 		return false
 	}
 	_, hasName := l.wanted[plainName(attributes["name"])]

@@ -1,4 +1,4 @@
-package localdisk
+package localengine
 
 import (
 	"context"
@@ -14,8 +14,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/emptypb"
-
-	"skep/internal/machine/localengine"
 )
 
 const (
@@ -36,9 +34,9 @@ const (
 	mapKey, mapValue                    = 1, 2
 )
 
-// imageDirs returns the directories in which an engine's containerd keeps downloaded and unpacked
+// ImageDirs returns the directories in which an engine's containerd keeps downloaded and unpacked
 // layers. Only containerd knows them: they follow from its flags, its configuration and its defaults.
-func imageDirs(ctx context.Context, info system.Info) ([]string, error) {
+func ImageDirs(ctx context.Context, info system.Info) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, containerdTimeout)
 	defer cancel()
 	response, err := askContainerd(ctx, info, pluginsMethod, nil)
@@ -94,7 +92,7 @@ func askContainerd(ctx context.Context, info system.Info, method string, encoded
 	request, response := &emptypb.Empty{}, &emptypb.Empty{}
 	request.ProtoReflect().SetUnknown(protoreflect.RawFields(encoded))
 	if err := conn.Invoke(ctx, method, request, response); err != nil {
-		return nil, fmt.Errorf("ask containerd at %s: %s", info.Containerd.Address, localengine.DescribeError(err))
+		return nil, fmt.Errorf("ask containerd at %s: %s", info.Containerd.Address, DescribeError(err))
 	}
 	return wireMessage(response.ProtoReflect().GetUnknown()), nil
 }

@@ -1,0 +1,14 @@
+package mover
+
+import (
+	"skep/internal/machine/localengine"
+	"skep/internal/sys/vfs"
+	"skep/internal/volumes/inventory/volumerecord"
+)
+
+// EnsureVolumeID returns the ID of the engine's volume at mountpoint, and gives it one if it has none.
+func EnsureVolumeID(e *localengine.Engine, mountpoint string) string {
+	e.Stamping.Lock()
+	defer e.Stamping.Unlock()
+	return volumerecord.EnsureID(vfs.OS(), mountpoint)
+}
