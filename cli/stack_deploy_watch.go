@@ -89,11 +89,11 @@ func (w *deployWatch) await(ctx context.Context, poll func(context.Context) (ste
 
 // list returns the stack's deploys, or the one with an ID.
 func (w *deployWatch) list(ctx context.Context, id string) ([]*skep.StackDeploy, error) {
-	client, err := w.conn.deploys()
+	records, err := w.conn.deploys()
 	if err != nil {
 		return nil, err
 	}
-	r, err := client.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: w.stack, Id: id})
+	r, err := records.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: w.stack, Id: id})
 	return r.GetDeploys(), err
 }
 

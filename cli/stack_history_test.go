@@ -305,8 +305,8 @@ func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
 }
 
 // ctlAs runs swarmctl as a user with restricted rights.
-func (s *stackSwarm) ctlAs(name string, rights *skep.Rights, args ...string) result {
-	ctx := access.With(s.t.Context(), &access.Caller{Name: name, Rights: rights})
+func (s *stackSwarm) ctlAs(name string, granted *skep.Rights, args ...string) result {
+	ctx := access.With(s.t.Context(), &access.Caller{Name: name, Rights: granted})
 	return ctlOver(ctx, access.Conn{ClientConnInterface: s.Machine(s.via).Socket()}, args...)
 }
 

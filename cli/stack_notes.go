@@ -69,13 +69,13 @@ func (a *app) storedDeploys(ctx context.Context, stack string) []*skep.StackDepl
 }
 
 func (a *app) listDeploys(ctx context.Context, stack string) ([]*skep.StackDeploy, error) {
-	client, err := a.conn.deploys()
+	records, err := a.conn.deploys()
 	if err != nil {
 		return nil, err
 	}
 	var listed *skep.ListDeploysResponse
 	err = a.conn.promptly(ctx, func(ctx context.Context) (err error) {
-		listed, err = client.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: stack})
+		listed, err = records.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: stack})
 		return err
 	})
 	return listed.GetDeploys(), err

@@ -178,8 +178,8 @@ func TestDeployUserGetsOnlyItsStacksAndLogins(t *testing.T) {
 	f.deploy("shop", "web", f.host+"/private:latest@"+digestOf("old"))
 	f.deploy("blog", "web", f.host+"/app:latest@"+digestOf("old"))
 	list := func(registries []string, stacks ...string) ([]*skep.ImageUpdate, error) {
-		rights := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}, Grants: &skep.Grants{Registries: registries}}
-		r, err := f.ListImageUpdates(access.With(t.Context(), &access.Caller{Rights: rights}), &skep.ListImageUpdatesRequest{Stacks: stacks})
+		granted := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}, Grants: &skep.Grants{Registries: registries}}
+		r, err := f.ListImageUpdates(access.With(t.Context(), &access.Caller{Rights: granted}), &skep.ListImageUpdatesRequest{Stacks: stacks})
 		return r.GetServices(), err
 	}
 	if got, err := list([]string{f.host}); err != nil || len(got) != 1 || got[0].Service != "shop_web" || got[0].NewDigest == "" {

@@ -17,8 +17,8 @@ import (
 const (
 	// prefix begins the name of no task, because the name of a service has no dot.
 	prefix = "skep.hidden."
-	// maxParallel bounds the requests to the engine, which syncs a file for each.
-	maxParallel = 8
+	// maxParallelRenames bounds the requests to the engine, which syncs a file for each.
+	maxParallelRenames = 8
 )
 
 // IsHidden reports whether a container has a name under which the engine's agent does not find it.
@@ -66,7 +66,7 @@ func forEachTask(ctx context.Context, docker *client.Client, f func(container.Su
 	}
 	failures := make([]error, len(list.Items))
 	var group errgroup.Group
-	group.SetLimit(maxParallel)
+	group.SetLimit(maxParallelRenames)
 	for i, c := range list.Items {
 		isBeingRemoved := c.State == container.StateRemoving || c.State == container.StateDead
 		if isBeingRemoved || !localengine.IsTask(c.Labels, c.Names...) {

@@ -17,14 +17,14 @@ import (
 	"skep/internal/testing/fakeengine"
 )
 
-// engine fails the first rename of each container. The ID of a container is that of its task.
-type engine struct {
+// renamingEngine fails the first rename of each container. The ID of a container is that of its task.
+type renamingEngine struct {
 	mu     sync.Mutex
 	names  map[string]string
 	failed map[string]bool
 }
 
-func (e *engine) serve(w http.ResponseWriter, r *http.Request) {
+func (e *renamingEngine) serve(w http.ResponseWriter, r *http.Request) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	id := path.Base(strings.TrimSuffix(r.URL.Path, "/rename"))
@@ -44,7 +44,7 @@ func (e *engine) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (e *engine) list() (list []container.Summary) {
+func (e *renamingEngine) list() (list []container.Summary) {
 	for id, name := range e.names {
 		c := container.Summary{ID: id, Names: []string{"/" + name}, State: container.StateExited, Labels: map[string]string{localengine.TaskIDLabel: id}}
 		if id == "running" || id == "b" { // b has just exited
@@ -57,7 +57,7 @@ func (e *engine) list() (list []container.Summary) {
 
 func TestHideAndReveal(t *testing.T) {
 	t.Parallel()
-	e := &engine{failed: map[string]bool{}, names: map[string]string{"a": "web.1.a", "b": "web.1.b", "running": "web.1.running", "other": "plain"}}
+	e := &renamingEngine{failed: map[string]bool{}, names: map[string]string{"a": "web.1.a", "b": "web.1.b", "running": "web.1.running", "other": "plain"}}
 	local, err := localengine.New(fakeengine.Start(t, "1.24", "1.44", e.serve).Socket)
 	if err != nil {
 		t.Fatal(err)

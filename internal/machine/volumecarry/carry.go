@@ -22,8 +22,8 @@ import (
 
 const (
 	markName = "skep-carried"
-	// searchTimeout limits the search of one obsolete volume, for which a deploy waits.
-	searchTimeout = 3 * time.Second
+	// obsoleteSearchTimeout limits the search of one obsolete volume, for which a deploy waits.
+	obsoleteSearchTimeout = 3 * time.Second
 )
 
 // Carrier prepares the volumes of an engine for deploys. Engine is required.
@@ -55,7 +55,7 @@ func (c *Carrier) PrepareVolumes(ctx context.Context, request *skep.NodePrepareV
 // mayBePruned spares a volume in which the service has added to the files of the build, because that may be its only data.
 func mayBePruned(name, dir string, labels map[string]string) bool {
 	if imagevolume.IsBuilt(name) {
-		return labels[imagevolume.CodeLabel] != "" || !volumesearch.MayBeWritten(dir, time.Now().Add(searchTimeout))
+		return labels[imagevolume.CodeLabel] != "" || !volumesearch.MayBeWritten(dir, time.Now().Add(obsoleteSearchTimeout))
 	}
 	return imagevolume.IsTemporary(name)
 }

@@ -49,8 +49,8 @@ func TestLoopbackPortNeedsItsGrant(t *testing.T) {
 	t.Parallel()
 	f := newLoopbackFixture(t)
 	for granted, want := range map[string]string{"8080": servedNote, "8081": "ask an admin for the grant of port 8080"} {
-		rights := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}, Grants: &skep.Grants{Ports: []string{granted}}}
-		plan, err := f.Plan(access.With(t.Context(), &access.Caller{Rights: rights}), f.Request([]*skep.StackPart{withLoopbackPort("web")}))
+		granted := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}, Grants: &skep.Grants{Ports: []string{granted}}}
+		plan, err := f.Plan(access.With(t.Context(), &access.Caller{Rights: granted}), f.Request([]*skep.StackPart{withLoopbackPort("web")}))
 		if err != nil {
 			t.Fatal(err)
 		}

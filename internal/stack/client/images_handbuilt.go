@@ -76,17 +76,17 @@ func (n nodeImages) imageFor(ctx context.Context, service string, tag *skep.Node
 // ship keeps the last part of the image's name, by which Skep recognizes a proxy.
 func (n nodeImages) ship(ctx context.Context, tag *skep.NodeTag, image *ship.Image) (string, error) {
 	name, _, _ := strings.Cut(path.Base(tag.Tag), ":")
-	shipped, err := n.uploadOrFind(ctx, &ship.Push{
+	reference, err := n.uploadOrFind(ctx, &ship.Push{
 		Client: skep.NewImagesClient(n.Retrying), Stack: n.stack.Name, Name: name, Images: []*ship.Image{image},
 		ForDeploy: n.purpose != ToPrepare, BuiltOn: tag.NodeId,
 	})
 	if err != nil {
 		return "", err
 	}
-	if shipped == "" {
+	if reference == "" {
 		return oci.Repository(n.stack.Name, name) + state.UnbuiltTag, nil
 	}
-	return shipped, nil
+	return reference, nil
 }
 
 // isDeployedAs reports whether a service has a shipped copy of a tag's image.

@@ -48,7 +48,7 @@ type followed struct {
 
 // New forks a state. The caller must close the result.
 func New(from *store.Snapshot, now time.Time) *Run {
-	leader := simulate.New(from, now)
+	leader := simulate.NewLeader(from, now)
 	s := &Run{Before: from, leader: leader, Store: leader.Store, followed: map[string]*followed{}}
 	stop := s.Store.Observe(s)
 	s.Close = func() { stop(); leader.Close() }

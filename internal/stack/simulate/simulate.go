@@ -23,8 +23,8 @@ type Leader struct {
 	created int
 }
 
-// New forks from at the time now. The caller must call Close.
-func New(from *store.Snapshot, now time.Time) *Leader {
+// NewLeader forks from at the time now. The caller must call Close.
+func NewLeader(from *store.Snapshot, now time.Time) *Leader {
 	l := &Leader{now: now}
 	l.Store = store.NewFork(from, store.Config{Now: l.tick, HistoryEntries: 1})
 	claims.AssumeAnswers(l.Store)

@@ -43,8 +43,8 @@ const (
 
 // Deployer returns a caller who deploys the stack shop.
 func Deployer(grants *skep.Grants) *access.Caller {
-	rights := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}, Grants: grants}
-	return &access.Caller{Name: "ci", Rights: rights}
+	granted := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}, Grants: grants}
+	return &access.Caller{Name: "ci", Rights: granted}
 }
 
 // Reader returns a caller of the read role.
