@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/state/snappb"
+	"skep/raft/snap/snappb"
 )
 
 // Meta is a snapshot's raft metadata.

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: internal/state/snappb/meta.proto
+// source: raft/snap/snappb/meta.proto
 
 package snappb
 
@@ -104,7 +104,7 @@ var File_internal_state_snappb_meta_proto protoreflect.FileDescriptor
 
 const file_internal_state_snappb_meta_proto_rawDesc = "" +
 	"\n" +
-	" internal/state/snappb/meta.proto\x12\tskep.snap\x1a\x12api/snapshot.proto\x1a\n" +
+	" raft/snap/snappb/meta.proto\x12\tskep.snap\x1a\x12api/snapshot.proto\x1a\n" +
 	"raft.proto\"\xbb\x01\n" +
 	"\x04Meta\x12,\n" +
 	"\x04raft\x18\x01 \x01(\v2\x18.raftpb.SnapshotMetadataR\x04raft\x12C\n" +
