@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/docker/dockerapi"
-	"skep/internal/sys/unixsocket"
+	"skep/rpc/unixsocket"
 	"skep/store"
 )
 

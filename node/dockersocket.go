@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"skep/internal/sys/unixsocket"
+	"skep/rpc/unixsocket"
 )
 
 // dockerSocket is the listener of the Docker Engine API.

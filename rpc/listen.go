@@ -6,8 +6,8 @@ import (
 	"net"
 	"syscall"
 
-	"skep/internal/sys/unixsocket"
 	"skep/model"
+	"skep/rpc/unixsocket"
 )
 
 // ListenLocal creates a unix socket with mode 0660 and, if needed, its directory with mode

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"skep/internal/access"
-	"skep/internal/sys/unixsocket"
+	"skep/rpc/unixsocket"
 )
 
 // unixUser returns the Unix user at the other end of a control socket connection. It returns nil for

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skep/internal/sys/mounttable"
-	"skep/internal/sys/unixsocket"
+	"skep/rpc/unixsocket"
 )
 
 // An engine mounts the network namespace of each load balancer on a file, whose directory its API does not name.
