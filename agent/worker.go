@@ -12,8 +12,8 @@ import (
 	"skep/agent/csi"
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/model"
+	"skep/plugin"
 )
 
 // worker manages the node's tasks.

@@ -15,9 +15,9 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/plugin"
-	"skep/internal/plugin/plugintest"
 	"skep/model"
+	"skep/plugin"
+	"skep/plugin/plugintest"
 )
 
 // machine holds the node state that survives agent restarts.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/plugin"
+	"skep/plugin"
 )
 
 // firstProbeWait is how long describe waits for drivers that have never responded. A later

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"skep/internal/plugin"
-	"skep/internal/plugin/plugintest"
+	"skep/plugin"
+	"skep/plugin/plugintest"
 )
 
 func TestDriversSurviveAnUnreadableDirectory(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/internal/sys/vfs"
+	"skep/plugin"
 )
 
 // makeDir creates the directory of a volume. A root agent runs tasks as other users, so it also

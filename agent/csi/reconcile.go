@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/internal/sys/backoff"
+	"skep/plugin"
 )
 
 // reconcile mounts or unmounts v, with retries, until it matches its assignment.

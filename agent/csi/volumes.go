@@ -13,8 +13,8 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/model"
+	"skep/plugin"
 )
 
 // Config configures Volumes. All fields except Drivers and Dir are required.

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/model"
+	"skep/plugin"
 	"skep/store"
 	"skep/store/loop"
 )

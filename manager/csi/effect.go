@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/model"
+	"skep/plugin"
 	"skep/store"
 	"skep/store/loop"
 )

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/plugin"
-	"skep/internal/plugin/plugintest"
 	"skep/model"
+	"skep/plugin"
+	"skep/plugin/plugintest"
 	"skep/store"
 	"skep/store/loop"
 )

@@ -2,8 +2,8 @@ package csi
 
 import (
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/model"
+	"skep/plugin"
 	"skep/store"
 	"skep/store/loop"
 )

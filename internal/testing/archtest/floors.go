@@ -13,7 +13,7 @@ var floors = [][]string{
 	{"api", "examples", "internal/text"},
 	{"internal/state"},
 	{"model"},
-	{"internal/plugin", "internal/sys"},
+	{"plugin", "internal/sys"},
 	{"ca", "store"},
 	{"client", "raft", "internal/access"},
 	{"internal/feature", "internal/observe"},

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/plugin"
+	"skep/plugin"
 )
 
 type hungTransport struct{}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/plugin"
 	"skep/model"
+	"skep/plugin"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/plugin"
-	"skep/internal/plugin/plugintest"
 	"skep/model"
+	"skep/plugin"
+	"skep/plugin/plugintest"
 )
 
 func TestSocketLookup(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"skep/internal/plugin"
 	"skep/internal/testing/fakeengine"
 	"skep/model"
+	"skep/plugin"
 )
 
 func TestManagedPluginLookup(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api"
-	"skep/internal/plugin/plugintest"
+	"skep/plugin/plugintest"
 )
 
 // echoDriver returns the readonly field of ControllerPublishVolume in the publish context.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/plugin"
-	"skep/internal/plugin/secrets"
 	"skep/model"
+	"skep/plugin"
+	"skep/plugin/secrets"
 )
 
 // serve runs handler as a plugin named vault and returns its socket directory.
