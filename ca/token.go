@@ -8,7 +8,7 @@ import (
 	"math/big"
 	"strings"
 
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 	"skep/model"
 )
 

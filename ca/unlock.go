@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 	"skep/model"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // pollInterval is the time between status requests while a command waits.

@@ -16,7 +16,7 @@ import (
 	"skep/internal/jobs/schedule"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newBackupCommand(a *app) *cobra.Command {

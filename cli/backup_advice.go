@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
 )

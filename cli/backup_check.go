@@ -8,7 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newBackupCheckCommand(a *app) *cobra.Command {

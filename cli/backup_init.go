@@ -19,8 +19,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backupkey"
 	"skep/internal/backup/recoveryfile"
-	"skep/internal/text/cleantext"
-	"skep/internal/text/escape"
+	"skep/internal/sys/cleantext"
+	"skep/internal/sys/escape"
 )
 
 type backupInitFlags struct {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // backupKeyWarner returns a function that warns if a removed node has had the credentials of the backups, and says how

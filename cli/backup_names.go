@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 )
 

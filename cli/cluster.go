@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/redact"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/backupkey"
+	"skep/internal/sys/cleantext"
 	"skep/internal/sys/vfs"
-	"skep/internal/text/cleantext"
 )
 
 func newClusterBackupCommand(a *app) *cobra.Command {

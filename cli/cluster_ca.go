@@ -16,7 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 )
 
 // rotationStall is how long a rotation may make no progress before healthy pending nodes are

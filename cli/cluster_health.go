@@ -16,7 +16,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newClusterHealthCommand(a *app) *cobra.Command {

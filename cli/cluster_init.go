@@ -14,8 +14,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/recoveryfile"
 	"skep/internal/state"
-	"skep/internal/text/cleantext"
-	"skep/internal/text/escape"
+	"skep/internal/sys/cleantext"
+	"skep/internal/sys/escape"
 	"skep/model"
 )
 

@@ -15,7 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 )
 
 // unlockVariable is the environment variable that may hold the unlock key.

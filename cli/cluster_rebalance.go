@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newClusterRebalanceCommand(a *app) *cobra.Command {

@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/text/flagname"
+	"skep/internal/sys/flagname"
 )
 
 const encryptionUsage = "Encrypt the traffic between machines with WireGuard, even over a VPN (disable with --encryption=false)"

@@ -14,9 +14,9 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/feature"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
 	"skep/internal/sys/version"
-	"skep/internal/text/escape"
 	"skep/model"
 )
 

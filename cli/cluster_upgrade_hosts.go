@@ -15,8 +15,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/remote"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
-	"skep/internal/text/escape"
 	"skep/model"
 )
 

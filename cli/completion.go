@@ -13,7 +13,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 )
 

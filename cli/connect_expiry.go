@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/remote"
 	"skep/internal/access/users"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // noteExpiry warns if the certificate in dir stops working soon. user is the

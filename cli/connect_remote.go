@@ -22,8 +22,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/remote"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
-	"skep/internal/text/escape"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skep/internal/text/timespan"
+	"skep/internal/sys/timespan"
 )
 
 // daysValue is the value of a duration flag that also accepts days.

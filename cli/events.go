@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // The exit statuses of swarmctl. They are part of its interface.

@@ -16,8 +16,8 @@ import (
 	"skep/api"
 	"skep/internal/access/remote"
 	"skep/internal/observe/problem"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
-	"skep/internal/text/escape"
 )
 
 // setupHelp is the part of the help that 'cluster init' and 'node add' share.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file says what holds the space when a prune can remove nothing.

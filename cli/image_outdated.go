@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/describe"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newImageOutdatedCommand(a *app) *cobra.Command {

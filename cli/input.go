@@ -1,6 +1,6 @@
 package cli
 
-import "skep/internal/text/userfile"
+import "skep/internal/sys/userfile"
 
 // readInput reads a file, or standard input if path is empty or "-".
 func (c *console) readInput(path string, limit int) ([]byte, error) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/model"
 )
 

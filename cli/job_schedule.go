@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func (c *connection) schedules() (skep.SchedulesClient, error) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/cli/templates"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // templateRow is the data of a --format template: escaped values, keyed by field name. Labels and

@@ -13,8 +13,8 @@ import (
 	"skep/api"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
-	"skep/internal/text/escape"
-	"skep/internal/text/timespan"
+	"skep/internal/sys/escape"
+	"skep/internal/sys/timespan"
 	"skep/model"
 )
 

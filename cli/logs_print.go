@@ -14,7 +14,7 @@ import (
 	"skep/api"
 	"skep/internal/observe/describe"
 	"skep/internal/observe/logstream"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // stampLayout is RFC 3339 with a fixed width.

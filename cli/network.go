@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/flagname"
+	"skep/internal/sys/flagname"
 	"skep/model"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/netfault"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newNetworkCheckCommand(a *app) *cobra.Command {

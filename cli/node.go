@@ -16,7 +16,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newNodeCommand(a *app) *cobra.Command {

@@ -16,8 +16,8 @@ import (
 	"skep/internal/observe/netfault"
 	"skep/internal/observe/redact"
 	"skep/internal/state"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
-	"skep/internal/text/escape"
 	"skep/model"
 )
 

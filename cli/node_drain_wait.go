@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/text/phrase"
 )
 

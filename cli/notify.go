@@ -12,7 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/notify"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 const notifyFormats = "json, slack, discord, ntfy or gotify"

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // console is the user's side of a command: its streams and the flags that shape the output.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file implements the backup before an up. The leader decides when the backup begins, and whether one is needed.

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/client"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file keeps a project from replacing another one, and getting its data, because their folders have the same name.

@@ -8,7 +8,7 @@ import (
 
 	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // checkOverride examines the override file of a remote deploy, if the user has not named it. It refuses to add one that

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/ship"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // prepare is up --prepare. It builds and uploads the images, and has the nodes pull the others.

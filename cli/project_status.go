@@ -18,7 +18,7 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 )

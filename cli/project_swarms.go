@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/remote"
 	"skep/internal/stack/client"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file keeps a command from creating a second copy of a project because the wrong context is current.

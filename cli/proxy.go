@@ -18,7 +18,7 @@ import (
 	"skep/examples/https"
 	"skep/internal/sites/site"
 	"skep/internal/stack/client"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/logins"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newRegistryCommand(a *app) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/cli/opts"
 
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 )
 
 // environment defines --env-file before --env, so that --env takes precedence.

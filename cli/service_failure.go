@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/logstream"
 	"skep/internal/stack/deploy"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/workload/converge"
 )
 

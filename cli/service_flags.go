@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"skep/internal/text/flagname"
+	"skep/internal/sys/flagname"
 )
 
 const specSyntaxHelp = `Flag values:

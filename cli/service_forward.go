@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/tunnel"
 )
 

@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/describe"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newServiceListCommand(a *app) *cobra.Command {

@@ -18,7 +18,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/jobs/oneoff"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/tunnel"
 	"skep/model"
 )

@@ -14,7 +14,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/client"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // migrationInterval is the time between the requests of a deploy that waits for a migration or a backup. The leader may plan each one.

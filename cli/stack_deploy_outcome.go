@@ -11,7 +11,7 @@ import (
 	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/remark"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // follow watches a deploy and its undo, and returns the command's result. With detach, it returns once every

@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 )

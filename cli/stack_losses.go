@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/remark"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // lossLines returns one line for each loss, with the services that it concerns.

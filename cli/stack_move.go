@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newStackMoveCommand(a *app) *cobra.Command {

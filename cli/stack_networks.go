@@ -11,7 +11,7 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/reservednames"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // removeLocalNetworks removes the networks that the nodes have created for the stack.

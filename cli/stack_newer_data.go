@@ -14,7 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/problem"
 	"skep/internal/sites/verdict"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 )
 

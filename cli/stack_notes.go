@@ -12,7 +12,7 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 )
 

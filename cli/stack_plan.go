@@ -14,7 +14,7 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newStackPlanCommand(a *app) *cobra.Command {

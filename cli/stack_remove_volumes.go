@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // confirmVolumes lists the volumes that --volumes deletes and asks, before anything is removed.

@@ -12,7 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/client"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 const rollbackNote = "Volumes, the data in them and secrets stay as they are, and completed jobs do not run again."

@@ -18,7 +18,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/client"
 	"skep/internal/stack/compose"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file plans and starts a rollback with data. stack_rollback_data_watch.go follows it.

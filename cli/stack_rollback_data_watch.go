@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // latestDataRollback returns the stack's rollback with data if it is running, or if no deploy has followed it. Otherwise,

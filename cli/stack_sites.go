@@ -12,7 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // siteCheckTimeout exceeds the time for which the leader waits for new tasks and for nodes.

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // nameSubject says which stack of which swarm a command acts on, and which files it has read. The connection must

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newStackWaitCommand(a *app) *cobra.Command {

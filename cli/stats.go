@@ -11,7 +11,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/describe"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // statsPause separates two measurements, each of which takes about a second.

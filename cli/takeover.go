@@ -15,7 +15,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // swarmdExitTimeout is how long swarmd gets to exit at the end of a revert.

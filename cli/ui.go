@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/uitoken"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newUICommand(a *app) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skep/internal/text/flagname"
+	"skep/internal/sys/flagname"
 )
 
 // commandGroup returns a command that only holds subcommands.

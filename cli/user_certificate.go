@@ -15,8 +15,8 @@ import (
 	"skep/ca"
 	"skep/internal/access/remote"
 	"skep/internal/access/users"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/vfs"
-	"skep/internal/text/escape"
 )
 
 // issuedTo reports whether cert belongs to the user with the given name or ID.

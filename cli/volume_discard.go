@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func newVolumeDiscardCommand(a *app) *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // localVolume is listed under its name, because it has no ID.

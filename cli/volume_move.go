@@ -18,7 +18,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/move"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func (a *app) withVolumeMoves(f func(skep.VolumeMovesClient) error) error {

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // printReplaced says how to return to the data that some restores have replaced, and how to delete it.

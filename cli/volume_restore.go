@@ -13,7 +13,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 func (a *app) withVolumeRestores(f func(skep.VolumeRestoresClient) error) error {

@@ -20,7 +20,7 @@ import (
 	"skep/ca"
 	"skep/internal/feature"
 	"skep/internal/health/statemetrics"
-	"skep/internal/observe/loghandler"
+	"skep/internal/sys/loghandler"
 	"skep/internal/sys/version"
 	"skep/internal/sys/vfs"
 	"skep/internal/takeover"

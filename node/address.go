@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 )
 
 // defaultJoinPort is the port that managers listen on by default.

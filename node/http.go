@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // startHTTP serves the configured metrics and debug addresses until stop is called.

@@ -11,8 +11,8 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/sys/cleantext"
 	"skep/internal/sys/vfs"
-	"skep/internal/text/cleantext"
 	"skep/model"
 )
 

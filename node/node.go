@@ -28,8 +28,8 @@ import (
 	"skep/internal/machine/taskguard"
 	"skep/internal/machine/wireguard"
 	"skep/internal/machine/worker"
-	"skep/internal/observe/loghandler"
 	"skep/internal/state/pair"
+	"skep/internal/sys/loghandler"
 	"skep/rpc"
 )
 

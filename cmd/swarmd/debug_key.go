@@ -10,8 +10,8 @@ import (
 	"golang.org/x/term"
 
 	"skep/ca"
+	"skep/internal/sys/cleantext"
 	"skep/internal/sys/vfs"
-	"skep/internal/text/cleantext"
 )
 
 // unlockKeyVariable is the environment variable that may hold the unlock key.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/raft/offline"
 	"skep/raft/snap"
 	"skep/raft/wal"

@@ -14,8 +14,8 @@ import (
 
 	"skep/api"
 	"skep/internal/machine/loopback"
+	"skep/internal/sys/flagname"
 	"skep/internal/sys/version"
-	"skep/internal/text/flagname"
 	"skep/model"
 	"skep/node"
 )

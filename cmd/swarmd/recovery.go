@@ -16,9 +16,9 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/withdrawals"
 	"skep/internal/images/layers"
+	"skep/internal/sys/cleantext"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/vfs"
-	"skep/internal/text/cleantext"
-	"skep/internal/text/escape"
 )
 
 // maxRecoveryFile limits a recovery file.

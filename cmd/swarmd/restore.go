@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 
 	"skep/internal/backup/recoveryfile"
+	"skep/internal/sys/cleantext"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
-	"skep/internal/text/cleantext"
-	"skep/internal/text/escape"
 	"skep/node"
 )
 

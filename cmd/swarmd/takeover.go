@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"skep/internal/machine/localengine"
+	"skep/internal/sys/escape"
 	"skep/internal/takeover"
-	"skep/internal/text/escape"
 )
 
 func takeoverCommand() *cobra.Command {

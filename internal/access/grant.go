@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // GrantKind names a part of the deploy role's rights, as its flag does.

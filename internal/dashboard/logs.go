@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/internal/observe/describe"
 	"skep/internal/observe/logstream"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"
 )

@@ -15,7 +15,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/observe/logstream"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/store"
 )
 

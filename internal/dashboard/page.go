@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/rpc"
 	"skep/store"
 )

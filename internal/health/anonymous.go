@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"
 	"skep/model"

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/observe/problem"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // checkBackups reports data that the backups do not protect.

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/manager/orchestrator"
 	"skep/model"

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/enginedisk"
 	"skep/internal/observe/problem"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // fullPercent is the usage from which a low disk is critical.

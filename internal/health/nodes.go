@@ -10,7 +10,7 @@ import (
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/store/collection"
 )
 

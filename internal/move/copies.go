@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 )

@@ -12,7 +12,7 @@ import (
 	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/workload/pin"

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/cron"
-	"skep/internal/text/timespan"
+	"skep/internal/sys/cron"
+	"skep/internal/sys/timespan"
 )
 
 const (

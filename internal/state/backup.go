@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/timespan"
+	"skep/internal/sys/timespan"
 )
 
 // The values of BackupLabel.

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/cron"
+	"skep/internal/sys/cron"
 )
 
 // scheduledAttempts limits the restarts in a run of a scheduled job that sets no limit.

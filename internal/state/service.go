@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/text/timespan"
+	"skep/internal/sys/timespan"
 )
 
 // The values of StrategyLabel.

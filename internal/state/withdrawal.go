@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/text/timespan"
+	"skep/internal/sys/timespan"
 )
 
 // maxStopDelay limits StopDelayLabel, which keeps the deadlines derived from it within range.

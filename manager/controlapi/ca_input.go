@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 )
 
 // normalizeCAInput returns a copy of spec with clean PEM data and URLs. They are cleaned before

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"filippo.io/age"
 
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 )
 
 // Generate returns a new secret key.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )

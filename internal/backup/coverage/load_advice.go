@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/store"
 )
 

@@ -16,7 +16,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/text/timespan"
+	"skep/internal/sys/timespan"
 	"skep/model"
 	"skep/store"
 )

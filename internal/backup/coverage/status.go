@@ -11,8 +11,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/cron"
-	"skep/internal/text/escape"
+	"skep/internal/sys/cron"
+	"skep/internal/sys/escape"
 	"skep/store"
 	"skep/store/collection"
 )

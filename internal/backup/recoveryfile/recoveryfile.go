@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // The names with a meaning of their own.

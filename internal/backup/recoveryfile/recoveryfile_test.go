@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/text/cleantext"
+	"skep/internal/sys/cleantext"
 )
 
 func awkwardFile() File {

@@ -10,7 +10,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 )
 

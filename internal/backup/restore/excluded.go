@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/pin"

@@ -9,7 +9,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 )
 

@@ -13,7 +13,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/sites/site"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"

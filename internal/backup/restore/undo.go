@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/operation"
 	"skep/store/collection"
 )

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/text/cron"
+	"skep/internal/sys/cron"
 	"skep/store"
 	"skep/store/collection"
 )

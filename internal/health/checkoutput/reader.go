@@ -13,7 +13,7 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"

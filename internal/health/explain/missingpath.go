@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"
 )

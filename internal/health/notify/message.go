@@ -12,7 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/problem"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // report is a health report, which lists the most severe problems first.

@@ -8,7 +8,7 @@ import (
 	"skep/internal/observe/describe"
 	"skep/internal/observe/redact"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"

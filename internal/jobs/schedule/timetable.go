@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/text/cron"
+	"skep/internal/sys/cron"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/internal/machine/localengine"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // SavedEndpoint is the connection of a container to a local network.

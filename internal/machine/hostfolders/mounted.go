@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"skep/internal/sys/escape"
 	"skep/internal/sys/mounttable"
-	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 )

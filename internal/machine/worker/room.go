@@ -12,8 +12,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/sys/escape"
 	"skep/internal/sys/mounttable"
-	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mirror"
 )

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/api"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // maxTailLine is the most bytes of a line that Tail returns.

@@ -10,7 +10,7 @@ import (
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/internal/workload/pin"

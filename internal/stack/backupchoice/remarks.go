@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file says where a plan may not do what the user expects of it.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/internal/stack/compose"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // RefuseNewExposures fails if a stack file asks for isolation that it cannot provide, unless the service already runs without it.

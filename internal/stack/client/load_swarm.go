@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // privateFileLosses returns a loss for each mount that would be the first to send untracked variables or keys, unless

@@ -17,7 +17,7 @@ import (
 	"skep/internal/docker/convert"
 	"skep/internal/stack/limit"
 	"skep/internal/state"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/model"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/google/shlex"
 
-	"skep/internal/text/timespan"
+	"skep/internal/sys/timespan"
 )
 
 // coerce converts a value to the form that Docker's loader decodes into a t. The Compose

@@ -13,7 +13,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 )
 
 // Keys under which the data sources that Docker's loader lacks pass through it.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
-	"skep/internal/text/escape"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/escape"
+	"skep/internal/sys/userfile"
 )
 
 // readDotEnv adds the variables of a file in Compose's syntax to vars. A value can refer to those

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 )
 
 // reader holds the state of one call of Load.

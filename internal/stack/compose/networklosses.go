@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file warns of what a project loses because one of its bridges becomes an overlay.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/internal/state"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 )

@@ -10,7 +10,7 @@ import (
 
 	"skep/internal/stack/checkout"
 	"skep/internal/stack/keyfile"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
-	"skep/internal/text/flagname"
+	"skep/internal/sys/flagname"
 )
 
 // maxShown limits the problems in the text of an Error.

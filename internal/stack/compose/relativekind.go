@@ -9,7 +9,7 @@ import (
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/mounts"
 	"skep/model"
 )

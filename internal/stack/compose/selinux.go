@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // unlabelledMount is a bind mount with the option z or Z, which a swarm cannot pass to its engines.

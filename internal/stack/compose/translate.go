@@ -14,7 +14,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 )
 
 // translator rewrites a project with the keys of docker stack deploy. It clears each key that it

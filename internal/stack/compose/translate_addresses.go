@@ -10,7 +10,7 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/internal/state"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/model"
 )
 

@@ -19,7 +19,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/copies"
 	"skep/internal/volumes/mounts"

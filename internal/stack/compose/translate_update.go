@@ -8,7 +8,7 @@ import (
 	"github.com/distribution/reference"
 
 	"skep/internal/state"
-	"skep/internal/text/cron"
+	"skep/internal/sys/cron"
 )
 
 // updateKey is the key of x-skep that asks for automatic updates.

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/workload/converge"
 )
 

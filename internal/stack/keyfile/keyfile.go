@@ -9,8 +9,8 @@ import (
 	"skep/internal/access/remote"
 	"skep/internal/access/users"
 	"skep/internal/backup/recoveryfile"
-	"skep/internal/text/cleantext"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/cleantext"
+	"skep/internal/sys/userfile"
 )
 
 // MaxSize is far more than a key file needs. A search can skip larger files.

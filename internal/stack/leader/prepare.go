@@ -15,7 +15,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/workload/converge"
 	"skep/model"

@@ -16,7 +16,7 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"

@@ -14,7 +14,7 @@ import (
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -17,7 +17,7 @@ import (
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

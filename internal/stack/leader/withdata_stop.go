@@ -11,7 +11,7 @@ import (
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"

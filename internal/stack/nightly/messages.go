@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/status"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/store"
 )
 

@@ -13,7 +13,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/text/cron"
+	"skep/internal/sys/cron"
 	"skep/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"skep/internal/stack/apply"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
 )

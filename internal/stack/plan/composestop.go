@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/store"
 )
 

@@ -12,7 +12,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"

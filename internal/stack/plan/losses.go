@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"
 )

@@ -13,7 +13,7 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )

@@ -11,7 +11,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // This file protects a writable folder that was moved away from its path, as by "mv shop shop.old" and a new clone at "shop".

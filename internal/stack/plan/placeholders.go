@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
 	"skep/internal/stack/remark"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
 	"skep/store"

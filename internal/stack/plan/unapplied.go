@@ -12,7 +12,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"

@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // Ref returns how a command refers to n, one of nodes: by its hostname if that is safe to paste and

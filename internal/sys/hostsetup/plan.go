@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // Options say what a host is to become.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 )
 
 // environment overrides what ssh and the login scripts have set. The host may lack the caller's locale.

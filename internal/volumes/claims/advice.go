@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/store"
 )
 

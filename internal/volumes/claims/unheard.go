@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"
 )

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/userfile"
+	"skep/internal/sys/userfile"
 	"skep/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"

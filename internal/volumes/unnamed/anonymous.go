@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/model"

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
-	"skep/internal/text/escape"
+	"skep/internal/sys/escape"
 	"skep/model"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/text/cron"
+	"skep/internal/sys/cron"
 )
 
 func parse(t *testing.T, expression, name string) (*cron.Schedule, *time.Location) {
