@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/access/recoveryfile"
 	"skep/internal/backup/backupkey"
-	"skep/internal/backup/recoveryfile"
 	"skep/internal/sys/cleantext"
 	"skep/internal/sys/escape"
 )

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/model"

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/backup/recoveryfile"
+	"skep/internal/access/recoveryfile"
 	"skep/internal/state"
 	"skep/internal/sys/cleantext"
 	"skep/internal/sys/escape"

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"
 	"skep/internal/sys/version"
@@ -143,7 +143,7 @@ func tooFarBehind(h *skep.ClusterHealthResponse) error {
 		if m.Version == "" { // the leader has not heard from it
 			continue
 		}
-		if err := feature.CheckRollingUpgrade("manager "+escape.Line(cmp.Or(m.Hostname, m.NodeId)), escape.Line(m.Version)); err != nil {
+		if err := featuregate.CheckRollingUpgrade("manager "+escape.Line(cmp.Or(m.Hostname, m.NodeId)), escape.Line(m.Version)); err != nil {
 			return err
 		}
 	}

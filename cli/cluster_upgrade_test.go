@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
 	"skep/internal/sys/hostsetup"
@@ -36,7 +36,7 @@ func TestUpgradeRefusesSeveralManagersThatAreTooFarBehind(t *testing.T) {
 		}
 		s.raft.Members[1].Version = "0.11.0+59bb0a9"
 		s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE // it has been upgraded by hand, and refuses the others
-		want := feature.CheckRollingUpgrade("manager host-m2", "0.11.0+59bb0a9")
+		want := featuregate.CheckRollingUpgrade("manager host-m2", "0.11.0+59bb0a9")
 		s.ctl("cluster", "upgrade").expect(t, ExitFailed, "nothing was changed, because "+want.Error())
 	})
 }

@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/observe/netfault"
-	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"

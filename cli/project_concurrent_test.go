@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 // watchedConn answers lookups with one release of every tag, and shows each call to a test before it is made.
@@ -146,8 +146,8 @@ func TestUpRepeatsNoCallBeforeItApplies(t *testing.T) {
 
 func TestADeployUserGetsNoImageHistoryOfAnotherStack(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		ctx := access.With(s.t.Context(), &access.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}})
-		client := skep.NewImageHistoryClient(access.Conn{ClientConnInterface: s.Machine(s.via).Socket()})
+		ctx := rights.With(s.t.Context(), &rights.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}})
+		client := skep.NewImageHistoryClient(rights.Conn{ClientConnInterface: s.Machine(s.via).Socket()})
 		for stack, want := range map[string]codes.Code{"app": codes.OK, "other": codes.PermissionDenied} {
 			if _, err := client.GetImageHistory(ctx, &skep.GetImageHistoryRequest{Stack: stack}); status.Code(err) != want {
 				t.Errorf("stack %s: got %v, want %v", stack, err, want)

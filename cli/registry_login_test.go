@@ -13,7 +13,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/registry"
 	"skep/internal/state"
 	"skep/internal/testing/fakeregistry"
@@ -22,8 +22,8 @@ import (
 func (s *stackSwarm) login(scope, password string) result {
 	var out, errs bytes.Buffer
 	streams := Streams{In: strings.NewReader(password + "\n"), Out: &out, Err: &errs}
-	a := newApp(streams, &connection{grpc: access.Conn{ClientConnInterface: s.Machine(s.via).Socket()}})
-	ctx := access.With(s.t.Context(), access.Admin("root")) // only a user's requests are audited
+	a := newApp(streams, &connection{grpc: rights.Conn{ClientConnInterface: s.Machine(s.via).Socket()}})
+	ctx := rights.With(s.t.Context(), rights.Admin("root")) // only a user's requests are audited
 	code := a.run(ctx, []string{"registry", "login", scope, "-u", "alice", "--password-stdin"})
 	return result{code, out.String(), errs.String()}
 }

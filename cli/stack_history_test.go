@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/observe/describe"
 	"skep/internal/testing/testcluster"
 )
@@ -306,8 +306,8 @@ func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
 
 // ctlAs runs swarmctl as a user with restricted rights.
 func (s *stackSwarm) ctlAs(name string, granted *skep.Rights, args ...string) result {
-	ctx := access.With(s.t.Context(), &access.Caller{Name: name, Rights: granted})
-	return ctlOver(ctx, access.Conn{ClientConnInterface: s.Machine(s.via).Socket()}, args...)
+	ctx := rights.With(s.t.Context(), &rights.Caller{Name: name, Rights: granted})
+	return ctlOver(ctx, rights.Conn{ClientConnInterface: s.Machine(s.via).Socket()}, args...)
 }
 
 func ctlOver(ctx context.Context, conn grpc.ClientConnInterface, args ...string) result {

@@ -14,7 +14,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/state"
 	"skep/internal/testing/memnet"
 )
@@ -222,9 +222,9 @@ func (s *stackSwarm) deployUser(grants ...string) func(...string) result {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	ctx := access.With(s.t.Context(), &access.Caller{UserID: users.Users[0].Id, Name: "ci", Rights: users.Users[0].Rights})
+	ctx := rights.With(s.t.Context(), &rights.Caller{UserID: users.Users[0].Id, Name: "ci", Rights: users.Users[0].Rights})
 	return func(args ...string) result {
-		return ctlOver(ctx, access.Conn{ClientConnInterface: s.Machine(s.via).Socket()}, args...)
+		return ctlOver(ctx, rights.Conn{ClientConnInterface: s.Machine(s.via).Socket()}, args...)
 	}
 }
 

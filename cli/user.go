@@ -17,8 +17,8 @@ import (
 
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/access"
 	"skep/internal/access/remote"
+	"skep/internal/access/rights"
 )
 
 func newUserCommand(a *app) *cobra.Command {
@@ -168,7 +168,7 @@ func newUserListCommand(a *app) *cobra.Command {
 				{"NAME", (*skep.User).GetName},
 				{"ROLE", roleOf},
 				{"STACKS", func(u *skep.User) string { return strings.Join(u.Rights.GetStacks(), ",") }},
-				{"GRANTS", func(u *skep.User) string { return strings.Join(access.GrantTexts(u.Rights.GetGrants()), ", ") }},
+				{"GRANTS", func(u *skep.User) string { return strings.Join(rights.GrantTexts(u.Rights.GetGrants()), ", ") }},
 				{"EXPIRES", func(u *skep.User) string { return timeLeft(time.Now(), u.ExpiresAt) }},
 			}
 			return list(a.console, options, r.Users, listing[*skep.User]{
@@ -223,7 +223,7 @@ func (a *app) printUser(u *skep.User) error {
 		s.line("User", userText(u.Name, u.Id))
 		s.line("Role", roleOf(u))
 		s.lines("Stack", u.Rights.GetStacks())
-		s.lines("Grant", access.GrantTexts(u.Rights.GetGrants()))
+		s.lines("Grant", rights.GrantTexts(u.Rights.GetGrants()))
 		if u.ExpiresAt != nil {
 			s.linef("Expires", "%s (%s)", u.ExpiresAt.AsTime().Format(time.RFC3339), timeLeft(time.Now(), u.ExpiresAt))
 		}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 // rightsFlags are the flags that describe a user's rights.
@@ -24,7 +24,7 @@ type rightsFlags struct {
 
 // grantListFlags are the flags of one list.
 type grantListFlags struct {
-	kind                 access.GrantKind
+	kind                 rights.GrantKind
 	placeholder          string
 	replace, add, remove []string
 }
@@ -32,21 +32,21 @@ type grantListFlags struct {
 func addRightsFlags(set *pflag.FlagSet) *rightsFlags {
 	f := &rightsFlags{set: set}
 	set.StringVar(&f.role, "role", "", "`ROLE` of the user: admin, read or deploy")
-	list := func(kind access.GrantKind, usage string) {
+	list := func(kind rights.GrantKind, usage string) {
 		l := &grantListFlags{kind: kind}
 		set.StringSliceVar(&l.replace, kind.Flag(), nil, usage)
 		l.placeholder, _ = pflag.UnquoteUsage(set.Lookup(kind.Flag()))
 		f.lists = append(f.lists, l)
 	}
-	list(access.StackGrant, "`NAME` of a stack that the deploy role manages")
-	list(access.BindGrant, "Allow bind mounts of a host `PATH[:ro]`")
-	list(access.VolumeGrant, "Allow mounting the volume `NAME`, also if an admin created it")
-	list(access.NetworkGrant, "Allow attaching to the shared network `NAME`")
-	list(access.PortGrant, "Allow publishing a `PORT`: 443, 8000-8010 or 53/udp")
-	list(access.RegistryGrant, "Allow using the stored registry login `NAME`")
-	list(access.CapabilityGrant, "Allow adding a Linux `CAPABILITY`, such as NET_ADMIN")
-	set.BoolVar(&f.exec, access.ExecGrant.Flag(), false, "Allow commands and port forwards in the stacks' tasks")
-	set.BoolVar(&f.dockerAPI, access.DockerAPIGrant.Flag(), false, "Allow the label skep.docker-api=read")
+	list(rights.StackGrant, "`NAME` of a stack that the deploy role manages")
+	list(rights.BindGrant, "Allow bind mounts of a host `PATH[:ro]`")
+	list(rights.VolumeGrant, "Allow mounting the volume `NAME`, also if an admin created it")
+	list(rights.NetworkGrant, "Allow attaching to the shared network `NAME`")
+	list(rights.PortGrant, "Allow publishing a `PORT`: 443, 8000-8010 or 53/udp")
+	list(rights.RegistryGrant, "Allow using the stored registry login `NAME`")
+	list(rights.CapabilityGrant, "Allow adding a Linux `CAPABILITY`, such as NET_ADMIN")
+	set.BoolVar(&f.exec, rights.ExecGrant.Flag(), false, "Allow commands and port forwards in the stacks' tasks")
+	set.BoolVar(&f.dockerAPI, rights.DockerAPIGrant.Flag(), false, "Allow the label skep.docker-api=read")
 	return f
 }
 
@@ -79,8 +79,8 @@ func (f *rightsFlags) over(old *skep.Rights) (*skep.Rights, error) {
 			return nil, err
 		}
 	}
-	setIfChanged(f.set, access.ExecGrant.Flag(), &r.Grants.Exec, f.exec)
-	setIfChanged(f.set, access.DockerAPIGrant.Flag(), &r.Grants.DockerApi, f.dockerAPI)
+	setIfChanged(f.set, rights.ExecGrant.Flag(), &r.Grants.Exec, f.exec)
+	setIfChanged(f.set, rights.DockerAPIGrant.Flag(), &r.Grants.DockerApi, f.dockerAPI)
 	if proto.Size(r.Grants) == 0 {
 		r.Grants = nil
 	}
@@ -107,20 +107,20 @@ func (l *grantListFlags) edit(list *[]string) error {
 
 func (l *grantListFlags) sameAs(value string) func(string) bool {
 	return func(entry string) bool {
-		return access.Grant{Kind: l.kind, Value: value}.Same(access.Grant{Kind: l.kind, Value: entry})
+		return rights.Grant{Kind: l.kind, Value: value}.Same(rights.Grant{Kind: l.kind, Value: entry})
 	}
 }
 
 // withdrawals returns a warning for the grants that an update took away without naming them.
 func (f *rightsFlags) withdrawals(before, after *skep.Rights) []string {
-	lost := access.Lost(before, after)
+	lost := rights.Lost(before, after)
 	if before.GetRole() != after.GetRole() && len(lost) > 0 {
 		return []string{"the new role withdrew " + joinGrants(lost)}
 	}
 	var warnings []string
 	for _, l := range f.lists {
 		flag := l.kind.Flag()
-		own := slices.DeleteFunc(slices.Clone(lost), func(g access.Grant) bool { return g.Kind != l.kind })
+		own := slices.DeleteFunc(slices.Clone(lost), func(g rights.Grant) bool { return g.Kind != l.kind })
 		if f.set.Changed(flag) && len(own) > 0 {
 			warnings = append(warnings, fmt.Sprintf(
 				"--%s replaces the whole list and withdrew %s; use --%[1]s-add to keep existing entries", flag, joinGrants(own)))
@@ -132,7 +132,7 @@ func (f *rightsFlags) withdrawals(before, after *skep.Rights) []string {
 // cautions returns a warning for each new grant that gives control of the nodes.
 func cautions(before, after *skep.Rights) []string {
 	var warnings []string
-	for _, g := range access.Lost(after, before) {
+	for _, g := range rights.Lost(after, before) {
 		if caution := g.Caution(); caution != "" {
 			warnings = append(warnings, fmt.Sprintf("the grant %s %s", g, caution))
 		}
@@ -140,7 +140,7 @@ func cautions(before, after *skep.Rights) []string {
 	return warnings
 }
 
-func joinGrants(grants []access.Grant) string {
+func joinGrants(grants []rights.Grant) string {
 	var texts []string
 	for _, g := range grants {
 		texts = append(texts, g.String())
@@ -154,4 +154,4 @@ func setIfChanged[T any](set *pflag.FlagSet, name string, target *T, value T) {
 	}
 }
 
-func roleOf(u *skep.User) string { return access.RoleName(u.GetRights().GetRole()) }
+func roleOf(u *skep.User) string { return rights.RoleName(u.GetRights().GetRole()) }

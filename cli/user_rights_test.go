@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 func parseRightsFlags(t *testing.T, args ...string) *rightsFlags {
@@ -51,7 +51,7 @@ func TestUserUpdateSaysWhatItWithdraws(t *testing.T) {
 		if err != nil {
 			message = err.Error()
 		}
-		got := joinGrants(access.GrantsOf(after))
+		got := joinGrants(rights.GrantsOf(after))
 		if got != test.rights || (message == "") != (test.message == "") || !strings.Contains(message, test.message) {
 			t.Errorf("%s: got %q and the message %q", test.args, got, message)
 		}
@@ -60,21 +60,21 @@ func TestUserUpdateSaysWhatItWithdraws(t *testing.T) {
 
 func TestAdvisedCommandWorksWhenPasted(t *testing.T) {
 	t.Parallel()
-	grants := []access.Grant{{Kind: access.ExecGrant}, {Kind: access.DockerAPIGrant}}
-	for _, kind := range access.ListKinds() {
+	grants := []rights.Grant{{Kind: rights.ExecGrant}, {Kind: rights.DockerAPIGrant}}
+	for _, kind := range rights.ListKinds() {
 		for _, value := range []string{"plain", `a b,"c" 'd' $HOME;*`, "-x{{.Task.Slot}}"} {
-			grants = append(grants, access.Grant{Kind: kind, Value: value})
+			grants = append(grants, rights.Grant{Kind: kind, Value: value})
 		}
 	}
-	script := `swarmctl() { printf '%s\n' "$@"; }; ` + access.GrantCommand("ci", grants...)
+	script := `swarmctl() { printf '%s\n' "$@"; }; ` + rights.GrantCommand("ci", grants...)
 	out, err := exec.CommandContext(t.Context(), "sh", "-c", script).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	before := shopRights(&skep.Grants{Ports: []string{"80"}})
 	after, err := parseRightsFlags(t, strings.Split(string(out), "\n")...).over(before)
-	added := access.Lost(after, before)
-	if err != nil || len(access.Lost(before, after)) > 0 || len(added) != len(grants) {
+	added := rights.Lost(after, before)
+	if err != nil || len(rights.Lost(before, after)) > 0 || len(added) != len(grants) {
 		t.Fatalf("%s: got %v, %v", script, after, err)
 	}
 	for _, g := range grants {

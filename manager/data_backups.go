@@ -7,13 +7,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/userport/guard"
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/images/imageserver"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/tunnel/relay"
-	"skep/internal/userport/guard"
 	"skep/store"
 	"skep/store/swarmds"
 )

@@ -18,13 +18,13 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
+	"skep/internal/access/userport/audit"
 	"skep/internal/health/statemetrics"
 	"skep/internal/sys/loghandler"
 	"skep/internal/sys/version"
 	"skep/internal/sys/vfs"
 	"skep/internal/takeover"
-	"skep/internal/userport/audit"
 	"skep/manager/gossip"
 	"skep/manager/issuer"
 	"skep/manager/raftserver"
@@ -111,7 +111,7 @@ type Manager struct {
 	transport  *transport.Transport
 	conns      peerPools
 	versions   peerVersions
-	features   *feature.Gate
+	features   *featuregate.Gate
 	audit      *audit.Log
 	divergence *divergence
 	metrics    *loop.Metrics
@@ -184,7 +184,7 @@ func New(cfg Config) (*Manager, error) {
 	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: peerPools{dial: cfg.Dial}}
 	cfg.Log = slog.New(loghandler.NameNodes(cfg.Log.Handler(), m.hostname))
 	m.cfg.Log = cfg.Log
-	m.features = feature.NewGate(feature.Table(), m)
+	m.features = featuregate.NewGate(featuregate.Table(), m)
 	m.versions.set(cfg.Identity.NodeID(), cfg.Version)
 	m.writes = make(chan struct{}, 1)
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})

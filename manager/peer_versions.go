@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/health/insight"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -56,7 +56,7 @@ func (m *Manager) checkPeer(nodeID string) error {
 	if !known {
 		return nil
 	}
-	return feature.CheckManager("manager "+cmp.Or(m.hostname(nodeID), nodeID), version, m.Release())
+	return featuregate.CheckManager("manager "+cmp.Or(m.hostname(nodeID), nodeID), version, m.Release())
 }
 
 // checkMembers returns an error if checkPeer does so for any member.
@@ -71,7 +71,7 @@ func (m *Manager) checkMembers() error {
 
 // checkJoining returns an error if a node with that version may not become a manager.
 func (m *Manager) checkJoining(version string) error {
-	return feature.CheckManager("the new manager", version, feature.RecordedRelease(m.store.Proposed()))
+	return featuregate.CheckManager("the new manager", version, featuregate.RecordedRelease(m.store.Proposed()))
 }
 
 // checkPromotion returns an error if n may not become a manager. It runs in a transaction. A node that does not
@@ -87,7 +87,7 @@ func (m *Manager) checkPromotion(n *api.Node) error {
 	if isUnknown || isDockersVersion {
 		return nil
 	}
-	return feature.CheckManager("node "+state.NodeName(n), version, m.Release())
+	return featuregate.CheckManager("node "+state.NodeName(n), version, m.Release())
 }
 
 // raftHealth returns the raft status with the version that each member reported.

@@ -3,7 +3,7 @@ package manager
 import (
 	"google.golang.org/protobuf/proto"
 
-	"skep/internal/userport/guard"
+	"skep/internal/access/userport/guard"
 	"skep/rpc"
 )
 

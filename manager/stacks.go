@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/userport/guard"
 	"skep/internal/backup/runs"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/reservednames"
@@ -19,7 +20,6 @@ import (
 	"skep/internal/stack/nightly"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/userport/guard"
 	"skep/internal/volumes/inventory"
 	"skep/internal/workload/converge"
 	"skep/store"

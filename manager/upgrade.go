@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/state"
 	"skep/internal/sys/version"
 	"skep/internal/takeover"
@@ -56,7 +56,7 @@ func (m *Manager) followRelease(ctx context.Context) {
 
 // adoptRelease makes this manager act on the record in its state.
 func (m *Manager) adoptRelease() error {
-	recorded := feature.RecordedRelease(m.store.Read())
+	recorded := featuregate.RecordedRelease(m.store.Read())
 	m.release.Store(uint32(recorded))
 	if recorded == 0 {
 		return nil
@@ -67,7 +67,7 @@ func (m *Manager) adoptRelease() error {
 // openGate records this release if every manager runs it. A failure, as on a full disk, must not end the leader's term:
 // followRelease tries again.
 func (m *Manager) openGate(ctx context.Context) {
-	if s := m.store.Read(); feature.RecordedRelease(s) >= version.Current || !m.allUpgraded(s) {
+	if s := m.store.Read(); featuregate.RecordedRelease(s) >= version.Current || !m.allUpgraded(s) {
 		return
 	}
 	err := m.recordRelease(ctx)
@@ -89,7 +89,7 @@ func (m *Manager) recordRelease(ctx context.Context) error {
 		if !m.allUpgraded(tx.Snapshot) { // a manager may have joined, or a revert begun
 			return errGateWaits
 		}
-		return feature.RecordRelease(tx)
+		return featuregate.RecordRelease(tx)
 	}); err != nil {
 		return err
 	}

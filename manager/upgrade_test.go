@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/state/pair"
 	"skep/internal/sys/version"
 	"skep/model"
@@ -99,7 +99,7 @@ func TestGateStaysClosedWhileAnEngineIsAManager(t *testing.T) {
 			if err := tx.Create(engine); err != nil {
 				return err
 			}
-			return feature.ForgetRelease(tx)
+			return featuregate.ForgetRelease(tx)
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -201,7 +201,7 @@ func addManagerNode(nodeID string) func(*store.Tx) error {
 
 func wantRelease(t *testing.T, m *Manager, want version.Release) {
 	t.Helper()
-	if stored := feature.RecordedRelease(m.store.Read()); stored != want || m.Release() != want {
+	if stored := featuregate.RecordedRelease(m.store.Read()); stored != want || m.Release() != want {
 		t.Fatalf("the store has release %v and the manager %v, want %v", stored, m.Release(), want)
 	}
 }

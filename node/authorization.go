@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/dockerapi"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -44,7 +44,7 @@ func (g pluginGate) admit(ctx context.Context) error {
 		return nil
 	}
 	// The read-only socket is the remedy for a proxy, and can change nothing.
-	if caller := access.From(ctx); caller != nil && caller.Rights.GetRole() == skep.Rights_READ {
+	if caller := rights.From(ctx); caller != nil && caller.Rights.GetRole() == skep.Rights_READ {
 		return nil
 	}
 	plugins, err := g.plugins(ctx)

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/dockerapi"
 	"skep/rpc/unixsocket"
 	"skep/store"
@@ -96,7 +96,7 @@ func (n *node) newDockerHandler(conn grpc.ClientConnInterface) *dockerapi.Handle
 
 // withUnixUser makes the Unix user at the other end of conn the caller of its requests.
 func withUnixUser(ctx context.Context, conn net.Conn) context.Context {
-	return access.With(withProcess(ctx, conn), access.Admin(cmp.Or(unixsocket.PeerOf(conn).User, "unknown")))
+	return rights.With(withProcess(ctx, conn), rights.Admin(cmp.Or(unixsocket.PeerOf(conn).User, "unknown")))
 }
 
 // withProcess tells the Docker API and its gate which process is at the other end of conn.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/machine/overlays"
 	"skep/model"
 	"skep/rpc"
@@ -22,7 +22,7 @@ type localServer struct {
 
 func (l localServer) Status(ctx context.Context, r *skep.StatusRequest) (*skep.StatusResponse, error) {
 	response := l.n.status()
-	if r.GetWithAttachedContainers() && l.n.engine != nil && !access.From(ctx).Restricted() {
+	if r.GetWithAttachedContainers() && l.n.engine != nil && !rights.From(ctx).Restricted() {
 		response.AttachedContainers = overlays.AttachedContainers(ctx, l.n.engine)
 	}
 	return response, nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 // ReadSocketPath returns the path of the Docker API socket that has the read role, given the path of
@@ -28,5 +28,5 @@ func (n *node) serveReadSocket(ctx context.Context, handler http.Handler) (stop 
 	}
 	n.readSocket = socket
 	server := &http.Server{Handler: handler, ConnContext: withProcess, ReadHeaderTimeout: time.Minute}
-	return n.serveDockerSocket(access.With(ctx, access.ReadSocket()), socket, server)
+	return n.serveDockerSocket(rights.With(ctx, rights.ReadSocket()), socket, server)
 }

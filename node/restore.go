@@ -14,12 +14,12 @@ import (
 
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/access/featuregate"
 	"skep/internal/access/users"
 	"skep/internal/backup"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/backup/withdrawals"
-	"skep/internal/feature"
 	"skep/internal/health/notify"
 	"skep/internal/images/restoredimage"
 	"skep/internal/jobs/runner"
@@ -234,7 +234,7 @@ func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey, worker *sur
 	}
 	// The manager list stays empty: the restored manager must not contact its former peers.
 	known := worker.machineRecords()
-	known.Format = feature.RecordedRelease(b.State)
+	known.Format = featuregate.RecordedRelease(b.State)
 	known.RaftID = id
 	known.EngineID = pair.EngineID(b.Node)
 	if worker == nil {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
+	"skep/internal/access/userport"
 	"skep/internal/docker/dockerapi"
-	"skep/internal/userport"
 	"skep/manager"
 	"skep/rpc"
 )

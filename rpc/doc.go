@@ -3,7 +3,7 @@
 //
 // # Authorization
 //
-// Every method needs a tls_authorization option and a row in internal/feature; otherwise
+// Every method needs a tls_authorization option and a row in internal/access/featuregate; otherwise
 // NewServer fails. A remote caller is identified by its verified certificate. A control
 // socket caller acts as the local node. Roles are checked against both the certificate and
 // the store, for every request and every message sent on a stream. There are two exceptions:

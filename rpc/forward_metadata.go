@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/ca"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/observe/logstream"
 	"skep/model"
 )
@@ -65,7 +65,7 @@ func first(md metadata.MD, key string) string {
 func (s *server) outgoing(ctx context.Context, id Identity) context.Context {
 	md := metadata.MD{}
 	if in, ok := metadata.FromIncomingContext(ctx); ok {
-		for _, key := range []string{ca.VersionMetadata, model.HoldingMetadata, access.UnattendedKey, logstream.HideCredentialsKey} {
+		for _, key := range []string{ca.VersionMetadata, model.HoldingMetadata, rights.UnattendedKey, logstream.HideCredentialsKey} {
 			if values := in.Get(key); len(values) > 0 {
 				md.Set(key, values...)
 			}
@@ -74,7 +74,7 @@ func (s *server) outgoing(ctx context.Context, id Identity) context.Context {
 	md.Set(metaRedirect, s.cfg.Addr)
 	md.Set(metaAddr, id.Addr)
 	if id.user != nil {
-		md.Set(access.MetadataKey, id.user.Encode())
+		md.Set(rights.MetadataKey, id.user.Encode())
 	}
 	if id.user.Restricted() {
 		// A leader that does not know users must see an anonymous caller, not this manager.

@@ -21,7 +21,7 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 	"skep/store"
 )
@@ -141,11 +141,11 @@ func TestForwardingKeepsCallerHeadersAndDeadline(t *testing.T) {
 	var until time.Time
 	var unattended bool
 	m.served[0].remove = func(ctx context.Context) error {
-		seen, unattended = Caller(ctx), access.Unattended(ctx)
+		seen, unattended = Caller(ctx), rights.Unattended(ctx)
 		until, _ = ctx.Deadline()
 		return grpc.SetHeader(ctx, metadata.Pairs("said", "by the leader"))
 	}
-	ctx, cancel := context.WithTimeout(access.MarkUnattended(t.Context()), time.Minute)
+	ctx, cancel := context.WithTimeout(rights.MarkUnattended(t.Context()), time.Minute)
 	defer cancel()
 	var header metadata.MD
 	if _, err := dial(t, m.addrs[1], m.ids[2]).Control.RemoveService(ctx, &api.RemoveServiceRequest{}, grpc.Header(&header)); err != nil {

@@ -5,11 +5,11 @@ import (
 
 	"google.golang.org/grpc"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 )
 
-// Guard runs the handlers of requests that name a user, whom it finds with access.From. The
+// Guard runs the handlers of requests that name a user, whom it finds with rights.From. The
 // requests of nodes bypass it.
 type Guard interface {
 	Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error)
@@ -24,11 +24,11 @@ func (s *server) guardUnary(
 	case user == nil:
 		return next(ctx, req)
 	case s.cfg.Guard != nil:
-		return s.cfg.Guard.Unary(access.With(ctx, user), req, info, next)
+		return s.cfg.Guard.Unary(rights.With(ctx, user), req, info, next)
 	case user.Restricted():
 		return nil, errUnguarded()
 	}
-	return next(access.With(ctx, user), req)
+	return next(rights.With(ctx, user), req)
 }
 
 func (s *server) guardStream(srv any, ss *callerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
@@ -36,7 +36,7 @@ func (s *server) guardStream(srv any, ss *callerStream, info *grpc.StreamServerI
 	if user == nil || s.methods[info.FullMethod] == nil { // the latter is handled by s.unknown
 		return next(srv, ss)
 	}
-	ss.ctx = access.With(ss.ctx, user)
+	ss.ctx = rights.With(ss.ctx, user)
 	switch {
 	case s.cfg.Guard != nil:
 		return s.cfg.Guard.Stream(srv, ss, info, next)

@@ -14,21 +14,21 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 // recordingGuard lets every request pass and reports its user.
-type recordingGuard chan *access.Caller
+type recordingGuard chan *rights.Caller
 
 func (g recordingGuard) Unary(
 	ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler,
 ) (any, error) {
-	g <- access.From(ctx)
+	g <- rights.From(ctx)
 	return next(ctx, req)
 }
 
 func (g recordingGuard) Stream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	g <- access.From(ss.Context())
+	g <- rights.From(ss.Context())
 	return next(srv, ss)
 }
 
@@ -39,7 +39,7 @@ func (o olderLeader) NewStream(
 	ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	md, _ := metadata.FromOutgoingContext(ctx)
-	md.Delete(access.MetadataKey)
+	md.Delete(rights.MetadataKey)
 	return o.ClientConnInterface.NewStream(metadata.NewOutgoingContext(ctx, md), desc, method, options...)
 }
 
@@ -77,12 +77,12 @@ func TestUserIsCarriedToTheLeader(t *testing.T) {
 	}
 	leader := connect(Config{Guard: guard}, follower)
 	worker := connect(Config{Guard: guard}, s.identity(t, "worker", org, api.NodeRole_WORKER))
-	ci := &access.Caller{UserID: "u1", Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"a"}}}
-	root := access.Admin("root")
+	ci := &rights.Caller{UserID: "u1", Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"a"}}}
+	root := rights.Admin("root")
 	tests := []struct {
 		name    string
 		conn    grpc.ClientConnInterface
-		user    *access.Caller
+		user    *rights.Caller
 		want    codes.Code
 		guarded bool
 	}{
@@ -97,8 +97,8 @@ func TestUserIsCarriedToTheLeader(t *testing.T) {
 	}
 	for _, test := range tests {
 		before := handlers.calls.Load()
-		control := api.NewControlClient(access.Conn{ClientConnInterface: test.conn})
-		_, err := control.RemoveService(access.With(t.Context(), test.user), &api.RemoveServiceRequest{})
+		control := api.NewControlClient(rights.Conn{ClientConnInterface: test.conn})
+		_, err := control.RemoveService(rights.With(t.Context(), test.user), &api.RemoveServiceRequest{})
 		if ran := handlers.calls.Load() > before; status.Code(err) != test.want || ran != (err == nil) {
 			t.Errorf("%s: got %v, want %v; the handler ran: %t", test.name, err, test.want, ran)
 		}

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 )
 
@@ -34,7 +34,7 @@ type Identity struct {
 	// untrustedForwarder is the ID of a non-manager that claims to forward the request.
 	untrustedForwarder string
 	// user is the user on whose behalf a control socket client or a manager calls, or nil.
-	user *access.Caller
+	user *rights.Caller
 	// byManager is true if the direct peer has a manager certificate.
 	byManager bool
 }
@@ -77,7 +77,7 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 		id, err := withUser(ctx, id)
 		id.user = auth.attribute(id.user)
 		return id, err
-	case access.Peer: // the metadata of a user is never believed
+	case rights.Peer: // the metadata of a user is never believed
 		user, err := auth.Caller()
 		if err != nil {
 			return Identity{}, err
@@ -93,7 +93,7 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 		}
 		md, _ := metadata.FromIncomingContext(ctx)
 		switch forwarded := s.forwardedByManager(id, md); {
-		case forwarded && first(md, access.MetadataKey) != "":
+		case forwarded && first(md, rights.MetadataKey) != "":
 			return withUser(ctx, id)
 		case forwarded:
 			return forwardedIdentity(md, id), nil
@@ -109,7 +109,7 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 
 // withUser adds the user that the request names. id must be allowed to do everything.
 func withUser(ctx context.Context, id Identity) (_ Identity, err error) {
-	id.user, err = access.FromMetadata(ctx)
+	id.user, err = rights.FromMetadata(ctx)
 	return id, err
 }
 

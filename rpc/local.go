@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 // control.
 type localPeer struct {
 	credentials.CommonAuthInfo
-	user *access.Caller // see unixUser
+	user *rights.Caller // see unixUser
 }
 
 // AuthType is "local".

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/model"
 )
 
@@ -17,11 +17,11 @@ type Route uint8
 
 const (
 	// Leader methods are handled by the leader: writes, sessions, the CA and membership.
-	Leader = Route(feature.Leader)
+	Leader = Route(featuregate.Leader)
 	// Read methods are linearizable reads, handled by any manager.
-	Read = Route(feature.Read)
+	Read = Route(featuregate.Read)
 	// Local methods are handled by the receiving process and never forwarded.
-	Local = Route(feature.Local)
+	Local = Route(featuregate.Local)
 )
 
 // LeaderWait is the maximum time a request waits for a leader.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"skep/api"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 )
 
 // method holds the authorization rule and route of an RPC method.
@@ -48,8 +48,8 @@ func methodsOf(service string) ([]*method, error) {
 			return nil, fmt.Errorf("serve %s: no authorization rule: add the tls_authorization option", m.full)
 		}
 		m.open, m.roles = rule.GetInsecure(), rule.GetRoles()
-		if m.route = Route(feature.RPCOf(m.full).Route); m.route == 0 {
-			return nil, fmt.Errorf("serve %s: no route: give it a row in internal/feature", m.full)
+		if m.route = Route(featuregate.RPCOf(m.full).Route); m.route == 0 {
+			return nil, fmt.Errorf("serve %s: no route: give it a row in internal/access/featuregate", m.full)
 		}
 		m.serverStreams, m.clientStreams = md.IsStreamingServer(), md.IsStreamingClient()
 		m.emptyRequest = dynamicpb.NewMessage(md.Input())

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/backup/recoveryfile"
+	"skep/internal/access/recoveryfile"
 	"skep/internal/backup/restic"
 	"skep/internal/backup/withdrawals"
 	"skep/internal/images/layers"

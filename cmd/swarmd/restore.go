@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"skep/internal/backup/recoveryfile"
+	"skep/internal/access/recoveryfile"
 	"skep/internal/sys/cleantext"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"

@@ -12,7 +12,7 @@ import (
 
 	"filippo.io/age"
 
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/sys/version"
 	"skep/store"
 )
@@ -49,7 +49,7 @@ func encode(w io.Writer, to age.Recipient, h header, state *store.Snapshot) erro
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(plain, formatLine, max(baseFormat, feature.RecordedRelease(state))); err != nil {
+	if _, err := fmt.Fprintf(plain, formatLine, max(baseFormat, featuregate.RecordedRelease(state))); err != nil {
 		return err
 	}
 	if err := json.NewEncoder(plain).Encode(h); err != nil {

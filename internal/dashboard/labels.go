@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 )
 
 type label struct{ Key, Value string }
@@ -18,7 +18,7 @@ type labelList struct {
 func (r redactor) labels(labels map[string]string) labelList {
 	var all []label
 	for key, value := range labels {
-		if !feature.IsInternalLabel(key) {
+		if !featuregate.IsInternalLabel(key) {
 			all = append(all, label{key, value})
 		}
 	}

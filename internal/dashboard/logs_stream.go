@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/observe/logstream"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
@@ -112,8 +112,8 @@ func (l *logStream) subscribe(ctx context.Context, source *logSource) (again boo
 }
 
 func (l *logStream) read(ctx context.Context, source *logSource, batches chan<- []*api.LogMessage) error {
-	logs := api.NewLogsClient(access.Conn{ClientConnInterface: l.server.cfg.Conn})
-	return logstream.Read(access.With(ctx, access.Dashboard()), logs, source.request, func(batch []*api.LogMessage) error {
+	logs := api.NewLogsClient(rights.Conn{ClientConnInterface: l.server.cfg.Conn})
+	return logstream.Read(rights.With(ctx, rights.Dashboard()), logs, source.request, func(batch []*api.LogMessage) error {
 		select {
 		case batches <- batch:
 			return nil

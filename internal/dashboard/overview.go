@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
@@ -73,7 +73,7 @@ func (s *Server) health(r request) *skep.ClusterHealthResponse {
 		if kept.version == r.snapshot.Version() && time.Now().Before(kept.expires) {
 			return kept.report
 		}
-		ctx, cancel := context.WithTimeout(access.MarkUnattended(r.Context()), leaderTimeout)
+		ctx, cancel := context.WithTimeout(rights.MarkUnattended(r.Context()), leaderTimeout)
 		defer cancel()
 		health, err := skep.NewInsightClient(s.cfg.Conn).ClusterHealth(ctx, &skep.ClusterHealthRequest{})
 		switch {

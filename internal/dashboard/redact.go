@@ -3,7 +3,7 @@ package dashboard
 import (
 	"sync"
 
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
 	"skep/store"
 )
 

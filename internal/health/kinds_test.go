@@ -11,10 +11,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/backup/coverage"
 	"skep/internal/docker/ipvs"
 	"skep/internal/docker/logins"
-	"skep/internal/feature"
 	"skep/internal/health"
 	"skep/internal/health/flap"
 	"skep/internal/observe/problem"
@@ -420,7 +420,7 @@ var courses = map[problem.Kind]course{
 		start: step{func(w *world) {
 			turnOnFirewall(w)
 			w.editNode("a", func(n *api.Node) { n.Status.Addr = "192.0.2.7" })
-			w.Do(w.t, feature.RecordRelease)
+			w.Do(w.t, featuregate.RecordRelease)
 			a, _ := w.Store.Read().Nodes.Get("a") // it joins again, after the upgrade
 			w.Do(w.t, func(tx *store.Tx) error { return tx.Delete(a) })
 			w.Do(w.t, func(tx *store.Tx) error { return tx.Create(model.Shallow(a)) })

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/backup/coverage"
 	"skep/internal/observe/problem"
-	"skep/internal/observe/redact"
 	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 )
@@ -102,7 +102,7 @@ func (h *check) reportUnreachable(m *manager) {
 	if h.present >= h.response.Quorum { // a demotion needs the quorum
 		f.next += "; " + h.ifLost(f.about)
 	}
-	if isRefused := m.Version != "" && feature.CheckRollingUpgrade(m.name(), m.Version) != nil; isRefused {
+	if isRefused := m.Version != "" && featuregate.CheckRollingUpgrade(m.name(), m.Version) != nil; isRefused {
 		f.why = fmt.Sprintf("it runs Skep %s, which is too old to run beside the leader", m.Version)
 		f.next = "install the leader's release on " + f.about.name + ", and restart swarmd there"
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/observe/problem"
-	"skep/internal/observe/redact"
 )
 
 // Evaluate returns the health report.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/observe/problem"
-	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"

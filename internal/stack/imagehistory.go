@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/pairserver"
 	"skep/internal/images/autoupdate"
 	"skep/internal/placement"
@@ -43,9 +43,9 @@ func (s *Server) ImageHistory() skep.ImageHistoryServer {
 
 // GetImageHistory returns the images that have run in a stack or on its data, and those that the nodes have for its tags.
 func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHistoryRequest) (*skep.GetImageHistoryResponse, error) {
-	caller := access.From(ctx)
+	caller := rights.From(ctx)
 	if caller.Restricted() && !caller.Deploys(r.Stack) {
-		return nil, caller.Admit(access.Admins, "listing the images of another stack")
+		return nil, caller.Admit(rights.Admins, "listing the images of another stack")
 	}
 	if len(r.Tags) > maxTags {
 		return nil, model.Errorf(model.Invalid, "the request has %d tags, and the limit is %d: deploy fewer services at a time", len(r.Tags), maxTags)

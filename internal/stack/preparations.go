@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/placement"
 	"skep/internal/volumes/claims"
 )
@@ -35,8 +35,8 @@ func (p preparations) PullImages(stream grpc.ClientStreamingServer[skep.StackPar
 
 // ListComposeImages returns the images that the services of a stack have run under Docker Compose.
 func (p preparations) ListComposeImages(ctx context.Context, r *skep.ListComposeImagesRequest) (*skep.ListComposeImagesResponse, error) {
-	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(r.Stack) {
-		return nil, caller.Admit(access.Admins, "listing the images of another stack")
+	if caller := rights.From(ctx); caller.Restricted() && !caller.Deploys(r.Stack) {
+		return nil, caller.Admit(rights.Admins, "listing the images of another stack")
 	}
 	s := p.stacks.Planner.Store.Read()
 	if withReports := p.stacks.Planner.WithReports; withReports != nil { // a stored report may lack the latest task

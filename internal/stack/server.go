@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/ipvs"
 	"skep/internal/docker/pairserver"
@@ -88,7 +88,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	if err != nil {
 		return nil, err
 	}
-	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(r.Options.Name) {
+	if caller := rights.From(ctx); caller.Restricted() && !caller.Deploys(r.Options.Name) {
 		r.ForgetKeptImages() // the refusal comes later, and must not show the images of that stack
 	}
 	if err := imagechoice.Accept(s.Planner.Store.Read(), r.Options.Name, r.Services, nil); err != nil {
@@ -108,7 +108,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		s.Inspect(ctx, r.Services)
 	}
 	if s.Ask != nil {
-		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, surveyable(access.From(ctx), r.Services))
+		hostsettings.Survey(ctx, s.Planner.Store.Read(), s.Ask, surveyable(rights.From(ctx), r.Services))
 	}
 	if !r.Options.Rollback {
 		if err := r.SupplyPortModes(s.Planner.Store.Read()); err != nil {
@@ -125,7 +125,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 }
 
 // surveyable leaves out the services through which a restricted caller could ask the nodes about their devices.
-func surveyable(caller *access.Caller, services []*skep.StackService) []*skep.StackService {
+func surveyable(caller *rights.Caller, services []*skep.StackService) []*skep.StackService {
 	return slices.DeleteFunc(slices.Clone(services), func(service *skep.StackService) bool {
 		return caller.Restricted() && state.HasPrivilegedSettings(service.GetSpec().GetTask())
 	})

@@ -2,7 +2,7 @@
 //
 // [Engine] is the Docker manager on this machine. It is checked and backed up before
 // swarmd joins its raft group. The group is then mixed: either kind of manager may lead,
-// and the table in internal/feature refuses what Docker could not handle. [Server]
+// and the table in internal/access/featuregate refuses what Docker could not handle. [Server]
 // finishes or reverts the takeover.
 //
 // # Invariants

@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/docker/ingress"
-	"skep/internal/feature"
 	"skep/internal/state/pair"
 	"skep/internal/workload/fit"
 	"skep/model"
@@ -60,7 +60,7 @@ func pairedManagers(s *store.Snapshot) []*api.Node {
 
 // revertBlockers returns what prevents handing a native swarm to Docker.
 func revertBlockers(s *store.Snapshot) []string {
-	blockers := feature.RevertBlockers(feature.Table(), s)
+	blockers := featuregate.RevertBlockers(featuregate.Table(), s)
 	blockers = append(blockers, stagingBlockers(s)...)
 	engines := pairedManagers(s)
 	if len(engines) == 0 {
@@ -228,7 +228,7 @@ func promoteEngines(tx *store.Tx) error {
 			return err
 		}
 	}
-	if err := feature.ForgetRelease(tx); err != nil {
+	if err := featuregate.ForgetRelease(tx); err != nil {
 		return err
 	}
 	return enter(tx, reverting, stale...)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -80,7 +80,7 @@ func (b *Broker) addReader(s *subscription, node, name string) error {
 		}
 	}
 	const reached = "node %s has reached the limit of %d concurrent log readers%s: close some and try again"
-	switch share := access.Share(maxReadersPerNode); {
+	switch share := rights.Share(maxReadersPerNode); {
 	case s.account != "" && own >= share:
 		return model.Errorf(model.Exhausted, reached, name, share, " for one user")
 	case len(mailbox.readers) >= maxReadersPerNode:

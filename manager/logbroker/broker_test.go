@@ -17,7 +17,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 var web = &api.LogSelector{ServiceIds: []string{"web"}}
@@ -481,9 +481,9 @@ func TestOneUserLeavesLogReadersForOthers(t *testing.T) {
 		ctx, cancel := context.WithCancel(c.Context())
 		defer cancel()
 		// follow opens readers until one is refused.
-		follow := func(caller *access.Caller) (n int, err error) {
+		follow := func(caller *rights.Caller) (n int, err error) {
 			conn := c.conn("m")
-			conn.Admit = func(ctx context.Context) context.Context { return access.With(ctx, caller) }
+			conn.Admit = func(ctx context.Context) context.Context { return rights.With(ctx, caller) }
 			context.AfterFunc(ctx, func() { conn.Close() })
 			request := &api.SubscribeLogsRequest{Selector: web, Options: &api.LogSubscriptionOptions{Follow: true}}
 			for ; ; n++ {
@@ -496,10 +496,10 @@ func TestOneUserLeavesLogReadersForOthers(t *testing.T) {
 				}
 			}
 		}
-		if n, err := follow(access.ReadSocket()); n != 100 || !strings.Contains(err.Error(), "for one user") {
+		if n, err := follow(rights.ReadSocket()); n != 100 || !strings.Contains(err.Error(), "for one user") {
 			c.Errorf("one user got %d readers, and then %v", n, err)
 		}
-		if n, err := follow(access.Admin("root")); n != 100 || !strings.Contains(err.Error(), "limit of 200") {
+		if n, err := follow(rights.Admin("root")); n != 100 || !strings.Contains(err.Error(), "limit of 200") {
 			c.Errorf("an admin got %d readers, and then %v", n, err)
 		}
 	})

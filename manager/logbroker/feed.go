@@ -23,7 +23,7 @@ var errClosed = errors.New("subscription closed")
 
 // subscription connects publishers to one subscriber.
 type subscription struct {
-	// account identifies the subscriber; see access.Caller.Account.
+	// account identifies the subscriber; see rights.Caller.Account.
 	account string
 	batches chan batch
 	// room is what batches may still take, in bytes. Without room, publishers block.

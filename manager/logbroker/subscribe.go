@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/redact"
+	"skep/internal/access/rights"
 	"skep/internal/observe/logstream"
-	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/store"
 )
@@ -47,7 +47,7 @@ func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.Se
 		t.skipEnded()
 	}
 	r := &subscriber{
-		Broker: b, subscription: newSubscription(access.From(stream.Context()).Account()),
+		Broker: b, subscription: newSubscription(rights.From(stream.Context()).Account()),
 		stream: stream, options: options, began: time.Now(), tracker: t, sources: make(map[string]*source),
 	}
 	defer r.leaveNodes()

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/store"
 	"skep/store/collection"
 )
@@ -17,7 +17,7 @@ import (
 // Describe returns the rights and the expiry of u, as in "role=deploy stacks=shop ports=80,443 exec
 // expires=2027-01-02T15:04:05Z". It follows the fields of the message, so it includes every kind of grant.
 func Describe(u *skep.User) string {
-	words := []string{"role=" + access.RoleName(u.GetRights().GetRole())}
+	words := []string{"role=" + rights.RoleName(u.GetRights().GetRole())}
 	if stacks := u.GetRights().GetStacks(); len(stacks) > 0 {
 		words = append(words, "stacks="+strings.Join(stacks, ","))
 	}

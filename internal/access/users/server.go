@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -38,7 +38,7 @@ func (s *Server) CreateUser(ctx context.Context, r *skep.CreateUserRequest) (*sk
 	if err := model.CheckObjectName("user", r.GetName()); err != nil {
 		return nil, err
 	}
-	if err := access.CheckRights(r.GetRights()); err != nil {
+	if err := rights.CheckRights(r.GetRights()); err != nil {
 		return nil, err
 	}
 	return s.certify(ctx, r.GetCsr(), r.GetTtl(), func(tx *store.Tx) (*skep.User, error) {
@@ -102,7 +102,7 @@ func (s *Server) certify(
 
 // UpdateUser replaces a user's rights.
 func (s *Server) UpdateUser(ctx context.Context, r *skep.UpdateUserRequest) (u *skep.User, _ error) {
-	if err := access.CheckRights(r.GetRights()); err != nil {
+	if err := rights.CheckRights(r.GetRights()); err != nil {
 		return nil, err
 	}
 	err := s.Store.Update(ctx, func(tx *store.Tx) (err error) {
@@ -151,7 +151,7 @@ func (s *Server) ListUsers(context.Context, *skep.ListUsersRequest) (*skep.ListU
 
 // WhoAmI describes the caller, who expires with the certificate that was presented.
 func (s *Server) WhoAmI(ctx context.Context, _ *skep.WhoAmIRequest) (*skep.User, error) {
-	caller := cmp.Or(access.From(ctx), access.Admin("node"))
+	caller := cmp.Or(rights.From(ctx), rights.Admin("node"))
 	if u, ok := collection.Users().Get(s.Store.Read(), caller.UserID); ok {
 		if !caller.Expires.IsZero() {
 			u.ExpiresAt = timestamppb.New(caller.Expires)

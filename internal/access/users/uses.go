@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -62,7 +62,7 @@ type Uses struct {
 func (s *Uses) RecordUse(
 	ctx context.Context, r *skep.RecordCertificateUseRequest,
 ) (*skep.RecordCertificateUseResponse, error) {
-	if access.From(ctx) != nil {
+	if rights.From(ctx) != nil {
 		return nil, model.Errorf(model.Denied, "only managers record the use of a certificate")
 	}
 	if !r.GetExpiresAt().IsValid() {

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/access/users"
 	"skep/internal/state"
 	"skep/store"
@@ -59,7 +59,7 @@ func limitUser(ctx context.Context, st *store.Store, u *skep.User, later *skep.A
 		return "user " + u.Name + " is removed", st.Update(ctx, remove)
 	}
 	limited := proto.CloneOf(u)
-	limited.Rights = access.Common(u.Rights, later.Rights)
+	limited.Rights = rights.Common(u.Rights, later.Rights)
 	if limited.Rights == nil {
 		return "user " + u.Name + " is removed, because none of the rights in the backup are left", st.Update(ctx, remove)
 	}

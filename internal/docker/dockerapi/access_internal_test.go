@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 )
 
 // Patterns returns the patterns of all routes.
@@ -14,7 +14,7 @@ func Patterns() []string { return slices.Sorted(maps.Keys(new(Handler).routes())
 func TestEveryRouteHasARule(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range Patterns() {
-		if audienceOf(pattern) == access.Unlisted {
+		if audienceOf(pattern) == rights.Unlisted {
 			t.Errorf("%s has no rule: add it to access.go", pattern)
 		}
 	}

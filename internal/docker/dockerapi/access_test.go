@@ -20,20 +20,20 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/dockerapi"
 	"skep/internal/testing/testcluster"
 )
 
-func deployer() *access.Caller {
-	return &access.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}}}
+func deployer() *rights.Caller {
+	return &rights.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}}}
 }
 
 // as returns a client whose requests come from caller.
-func (c client) as(caller *access.Caller) client {
+func (c client) as(caller *rights.Caller) client {
 	handler := c.handler
 	c.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		handler.ServeHTTP(w, r.WithContext(access.With(r.Context(), caller)))
+		handler.ServeHTTP(w, r.WithContext(rights.With(r.Context(), caller)))
 	})
 	return c
 }
@@ -84,13 +84,13 @@ func TestEveryRoleAgainstEveryRoute(t *testing.T) {
 		return reads(request) || inStack && !slices.Contains(engineRoutes, request) && !strings.Contains(request, "prune")
 	}
 	for _, role := range []struct {
-		caller *access.Caller
+		caller *rights.Caller
 		may    func(request string) bool
 	}{
-		{&access.Caller{Name: "no role"}, func(string) bool { return false }},
-		{access.ReadSocket(), reads},
+		{&rights.Caller{Name: "no role"}, func(string) bool { return false }},
+		{rights.ReadSocket(), reads},
 		{deployer(), deploys},
-		{access.Admin("root"), func(string) bool { return true }},
+		{rights.Admin("root"), func(string) bool { return true }},
 	} {
 		for _, request := range requests {
 			method, path, _ := strings.Cut(request, " ")
@@ -137,7 +137,7 @@ func TestDeployRoleThroughTheDockerAPI(t *testing.T) {
 				t.Errorf("%s shows another stack: %s", target, body)
 			}
 		}
-		reader := admin.as(access.ReadSocket())
+		reader := admin.as(rights.ReadSocket())
 		reader.expect("GET /services/shop_app", 200, `"A=[hidden]"`)
 		reader.expect("GET /swarm", 200, `"JoinTokens":{"Worker":"[hidden]","Manager":"[hidden]"}`)
 	})

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/observe/describe"
 )
 
@@ -33,7 +33,7 @@ var (
 // left out: they run on this machine and could use the engine's own socket.
 func (e *engine) record(r *http.Request) error {
 	route := r.Method + " " + r.URL.Path
-	caller := access.From(r.Context())
+	caller := rights.From(r.Context())
 	routine := routineRequests.MatchString(route) && r.Header.Get("Upgrade") == ""
 	if e.accessed == nil || caller == nil || caller.UserID == "" || routine {
 		return nil

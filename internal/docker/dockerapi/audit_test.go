@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/dockerapi"
 )
 
@@ -23,7 +23,7 @@ func TestEngineRequestsOfUsersAreRecorded(t *testing.T) {
 		Conn: emptySwarm{}, Engine: engine.Listener.Addr().String(),
 		Accessed: func(_ context.Context, action, detail string) { recorded <- strings.TrimSpace(action + " " + detail) },
 	})
-	ann := access.Admin("ann")
+	ann := rights.Admin("ann")
 	ann.UserID = "id"
 	proxy := httptest.NewServer(client{handler: h}.as(ann).handler)
 	defer proxy.Close()

@@ -15,6 +15,6 @@
 //   - Responses never contain secret data or registry credentials.
 //   - A client that stops reading events or logs holds a bounded amount of memory.
 //
-// The handler does not authenticate clients. It applies the rights of the access.Caller in a request's
+// The handler does not authenticate clients. It applies the rights of the rights.Caller in a request's
 // context, and a request without one may do everything.
 package dockerapi

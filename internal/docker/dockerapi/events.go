@@ -16,7 +16,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/convert"
 )
 
@@ -27,7 +27,7 @@ var actorFilters = []string{"config", "container", "daemon", "image", "network",
 
 // eventQuery is a parsed /events request.
 type eventQuery struct {
-	caller       *access.Caller
+	caller       *rights.Caller
 	filters      filters
 	rawFilters   string
 	since, until time.Time // zero if unset
@@ -35,7 +35,7 @@ type eventQuery struct {
 
 func parseEventQuery(r *http.Request) (q eventQuery, err error) {
 	params := r.URL.Query()
-	q.caller = access.From(r.Context())
+	q.caller = rights.From(r.Context())
 	q.rawFilters = params.Get("filters")
 	if q.filters, err = parseFilters(r, append([]string{"event", "label", "scope", "type"}, actorFilters...)...); err != nil {
 		return q, err

@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/convert"
 	"skep/internal/sys/version"
 	"skep/store"
@@ -70,7 +70,7 @@ type Handler struct {
 
 // New returns a handler. The caller must also call Run.
 func New(cfg Config) *Handler {
-	conn := access.Conn{ClientConnInterface: cfg.Conn}
+	conn := rights.Conn{ClientConnInterface: cfg.Conn}
 	h := &Handler{
 		conn:    conn,
 		control: api.NewControlClient(conn),
@@ -190,7 +190,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !utf8.ValidString(r.URL.Path):
 		reject(w, r, invalid("the path is not valid UTF-8"))
 	default:
-		http.StripPrefix(prefix, h.muxFor(access.From(r.Context()))).ServeHTTP(w, r)
+		http.StripPrefix(prefix, h.muxFor(rights.From(r.Context()))).ServeHTTP(w, r)
 	}
 }
 
@@ -203,7 +203,7 @@ func pathVersion(ctx context.Context) string { return ctx.Value(versionKey{}).(s
 func apiVersion(ctx context.Context) string { return cmp.Or(pathVersion(ctx), maxAPIVersion) }
 
 func (h *Handler) passThrough(w http.ResponseWriter, r *http.Request) error {
-	if err := h.admit(r, access.Admins); err != nil {
+	if err := h.admit(r, rights.Admins); err != nil {
 		return err
 	}
 	if h.engine == nil {

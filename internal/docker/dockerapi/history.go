@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/convert"
 	"skep/internal/sys/backoff"
 )
@@ -25,7 +25,7 @@ const historySize = 1024
 // swarmEvent is an event with what decides who sees it.
 type swarmEvent struct {
 	events.Message
-	subject access.Subject
+	subject rights.Subject
 }
 
 // eventHistory is a ring of recent swarm events. Clients read it at their own positions, so a slow

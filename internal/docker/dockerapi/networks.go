@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/convert"
 	"skep/model"
 )
@@ -162,7 +162,7 @@ func (h *Handler) inspectNetwork(w http.ResponseWriter, r *http.Request) error {
 // networkStatus returns the address usage of a swarm network, which API 1.52 added. It returns nil
 // for an older client, a network without subnets, and a manager that cannot report it.
 func (h *Handler) networkStatus(ctx context.Context, n *api.Network) *network.Status {
-	deploys := access.From(ctx).Role() == skep.Rights_DEPLOY // the counts include other stacks
+	deploys := rights.From(ctx).Role() == skep.Rights_DEPLOY // the counts include other stacks
 	if len(n.GetIpam().GetConfigs()) == 0 || versions.LessThan(apiVersion(ctx), "1.52") || deploys {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/convert"
 )
 
@@ -31,8 +31,8 @@ func (h *Handler) cluster(ctx context.Context) (*api.Cluster, error) {
 // clusterWithoutTokens is for routes that do not show the join tokens. For an admin it calls as the node, so
 // that the audit log does not say that the admin has received them.
 func (h *Handler) clusterWithoutTokens(ctx context.Context) (*api.Cluster, error) {
-	if !access.From(ctx).Restricted() {
-		ctx = access.With(ctx, nil)
+	if !rights.From(ctx).Restricted() {
+		ctx = rights.With(ctx, nil)
 	}
 	c, err := h.cluster(ctx)
 	if root := c.GetRootCa(); root != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/convert"
 	"skep/internal/sites/routing"
 	"skep/internal/sites/site"
@@ -145,7 +145,7 @@ func (h *Handler) currentPoll(ctx context.Context) *poll {
 // polledService finds a service in the current poll, or else in the current state.
 func (h *Handler) polledService(ctx context.Context, ref string) (*poll, *api.Service, error) {
 	if p := h.currentPoll(ctx); p != nil {
-		if svc, exists := p.snapshot.Services.Get(ref); exists && access.From(ctx).Sees(access.SubjectOf(svc)) {
+		if svc, exists := p.snapshot.Services.Get(ref); exists && rights.From(ctx).Sees(rights.SubjectOf(svc)) {
 			return p, svc, nil
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/sites/routing"
 	"skep/manager/orchestrator"
 	"skep/store"
@@ -65,7 +65,7 @@ func TestPollEndsWithoutALeaderAndRevealsNoSpec(t *testing.T) {
 			t.Fatal(err)
 		}
 		for role, want := range map[skep.Rights_Role]bool{skep.Rights_READ: true, skep.Rights_DEPLOY: false} {
-			ctx := access.With(t.Context(), &access.Caller{Rights: &skep.Rights{Role: role}})
+			ctx := rights.With(t.Context(), &rights.Caller{Rights: &skep.Rights{Role: role}})
 			r := httptest.NewRequestWithContext(ctx, http.MethodGet, `/tasks?filters={"service":["web"],"desired-state":["running"]}`, nil)
 			r.Header.Set("User-Agent", "Traefik 3.7")
 			w := httptest.NewRecorder()

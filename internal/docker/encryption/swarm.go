@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/docker/firewall"
-	"skep/internal/feature"
 	"skep/internal/observe/netfault"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -100,7 +100,7 @@ func Read(s *store.Snapshot) *Swarm {
 	cluster, _ := s.Clusters.Named(model.ClusterName)
 	w := &Swarm{
 		byNodeID: map[string]*Machine{}, setting: state.EncryptionOf(cluster.GetSpec()),
-		upgrading: feature.RecordedRelease(s) == 0, trials: netfault.NewMatrix(netfault.Stored(s).GetTrials()),
+		upgrading: featuregate.RecordedRelease(s) == 0, trials: netfault.NewMatrix(netfault.Stored(s).GetTrials()),
 		port: netfault.DataPathPort(s), hasUnknownDataPath: hasUnknownDataPath(s, state.Firewall(cluster.GetSpec())),
 	}
 	w.defaultMTU, _ = state.DefaultMTU(cluster.GetSpec()) // it was validated when it was stored

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -91,7 +91,7 @@ func (w *world) fill(tx *store.Tx) error {
 		w.must(tx.Create(n))
 	}
 	if !w.upgrading {
-		w.must(feature.RecordRelease(tx))
+		w.must(featuregate.RecordRelease(tx))
 	}
 	return collection.NetworkFindings().Put(tx, &skep.NetworkFindings{Links: []*skep.ProbedLink{{}}, Trials: w.trials})
 }

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/health/insight"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -71,7 +71,7 @@ func TestShippedImageWaitsForANodeThatServesIt(t *testing.T) {
 		}
 		c.pair("manager", servingImages("e1"))
 		c.equal("node", c.task("web").NodeId, "e1")
-		blockers := strings.Join(feature.RevertBlockers(feature.Table(), c.store.Read()), "\n")
+		blockers := strings.Join(featuregate.RevertBlockers(featuregate.Table(), c.store.Read()), "\n")
 		c.equal("blocks a revert", strings.Contains(blockers, "the shipped image of service web"), true)
 
 		c.edit("manager", func(n *api.Node) { n.Spec.DesiredRole = api.NodeRole_WORKER })

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 )
 
 func TestReadSocketFailsClosed(t *testing.T) {
@@ -46,7 +46,7 @@ func TestReadSocketFailsClosed(t *testing.T) {
 			c.equal("mount", c.sentMount(c.task(id)), "/read.sock")
 		}
 		c.equal("a task with the other socket", c.task("panel").Id, panel.Id)
-		blockers := strings.Join(feature.RevertBlockers(feature.Table(), c.store.Read()), "\n")
+		blockers := strings.Join(featuregate.RevertBlockers(featuregate.Table(), c.store.Read()), "\n")
 		c.equal("blocks a revert", strings.Contains(blockers, "remove label skep.docker-api of service proxy"), true)
 
 		first := c.task(proxy)

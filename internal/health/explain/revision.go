@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/revision"

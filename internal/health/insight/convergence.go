@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/health/status"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -26,12 +26,12 @@ func (s *Server) Convergence(ctx context.Context, r *skep.ConvergenceRequest) (*
 			services[id] = status.Convergence(s.cfg.Now(), snapshot, svc)
 		}
 	}
-	open := loopbackNodes(snapshot, access.From(ctx), r.GetLoopbackPorts())
+	open := loopbackNodes(snapshot, rights.From(ctx), r.GetLoopbackPorts())
 	return &skep.ConvergenceResponse{Services: services, LoopbackNodes: open}, nil
 }
 
 // loopbackNodes names the reachable nodes on which a service has its ports open.
-func loopbackNodes(s *store.Snapshot, caller *access.Caller, portsByService map[string]string) (names []string) {
+func loopbackNodes(s *store.Snapshot, caller *rights.Caller, portsByService map[string]string) (names []string) {
 	for service, text := range portsByService {
 		if caller.Restricted() && !caller.MayName(service) {
 			continue

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/logins"
 	"skep/internal/health"
 	"skep/internal/health/checkoutput"
@@ -31,7 +31,7 @@ func managerFacts(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq
 // ClusterHealth reports the current health of the swarm.
 func (s *Server) ClusterHealth(ctx context.Context, request *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
 	refusedLogins := s.cfg.Logins.Refusals
-	if access.Unattended(ctx) {
+	if rights.Unattended(ctx) {
 		refusedLogins = s.cfg.Logins.PeriodicRefusals
 	}
 	facts := s.facts(ctx, refusedLogins)

@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/observe/describe"
-	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/oci"
 	"skep/internal/images/layers"
 	"skep/internal/state"
@@ -127,7 +127,7 @@ func (s *Server) find(ctx context.Context, stack string, variants []oci.Variant)
 	s.mu.Unlock()
 	sizes = map[string]uint64{}
 	for _, digest := range oci.Layers(variants) {
-		if _, owned := own[digest]; owned || !access.From(ctx).Restricted() {
+		if _, owned := own[digest]; owned || !rights.From(ctx).Restricted() {
 			if size, held := s.Layers.Keep(digest); held {
 				sizes[digest] = size
 				continue
@@ -199,7 +199,7 @@ func (s *Server) UploadLayer(stream grpc.ClientStreamingServer[skep.UploadLayerR
 		for _, size := range s.withUploads(recorded, stack) {
 			used += size
 		}
-		if used > limit && access.From(stream.Context()).Restricted() {
+		if used > limit && rights.From(stream.Context()).Restricted() {
 			return model.Errorf(model.Exhausted, "the images of stack %.80s would exceed its quota of %s: see 'swarmctl image ls'; "+
 				"an admin can raise it with 'swarmctl cluster update --image-quota SIZE'", stack, units.BytesSize(float64(limit)))
 		}
@@ -264,7 +264,7 @@ func (s *Server) CommitImage(ctx context.Context, r *skep.CommitImageRequest) (*
 		default:
 			stored, image.CreatedAt = image, timestamppb.New(tx.Now())
 		}
-		if !access.From(ctx).Restricted() { // it makes an admin's deploy follow the tag of that node
+		if !rights.From(ctx).Restricted() { // it makes an admin's deploy follow the tag of that node
 			stored.BuiltOn = r.BuiltOn
 		}
 		if until := tx.Now().Add(keep); until.After(stored.KeepUntil.AsTime()) {
@@ -289,7 +289,7 @@ func recordBytes(images []*skep.ShippedImage) (n int) {
 
 // ListImages implements skep.ImagesServer.
 func (s *Server) ListImages(ctx context.Context, _ *skep.ListImagesRequest) (*skep.ListImagesResponse, error) {
-	snapshot, caller := s.Store.Read(), access.From(ctx)
+	snapshot, caller := s.Store.Read(), rights.From(ctx)
 	sees := func(stack string) bool { return caller.Role() != skep.Rights_DEPLOY || caller.Deploys(stack) }
 	holdings, users := s.holdings(ctx), usersOf(snapshot)
 	response := &skep.ListImagesResponse{Managers: uint32(len(s.Managers())), QuotaBytes: quota(snapshot)}

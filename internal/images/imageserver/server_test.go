@@ -15,7 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/oci"
 	"skep/internal/images/imageserver"
 	"skep/internal/images/layers"
@@ -72,7 +72,7 @@ func wait(d time.Duration) {
 }
 
 func (s *swarm) deployer(stacks ...string) context.Context {
-	return access.With(s.Context(), &access.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: stacks}})
+	return rights.With(s.Context(), &rights.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: stacks}})
 }
 
 func (s *swarm) create(o store.Object) {

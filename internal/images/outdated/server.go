@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/logins"
 	"skep/internal/images/autoupdate"
 	"skep/internal/state"
@@ -36,7 +36,7 @@ type Server struct {
 
 // ListImageUpdates implements skep.ImageUpdatesServer.
 func (s *Server) ListImageUpdates(ctx context.Context, r *skep.ListImageUpdatesRequest) (*skep.ListImageUpdatesResponse, error) {
-	snapshot, caller := s.Store.Read(), access.From(ctx)
+	snapshot, caller := s.Store.Read(), rights.From(ctx)
 	services, err := selectServices(snapshot, caller, r.GetStacks())
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ type Result struct {
 
 // LookUp returns a result for each of the services whose image comes from a registry, in their order.
 func (s *Server) LookUp(ctx context.Context, snapshot *store.Snapshot, services []*api.Service) (results []*Result) {
-	caller, uses := access.From(ctx), latestUses(snapshot)
+	caller, uses := rights.From(ctx), latestUses(snapshot)
 	repositories, ids := map[string]*repository{}, map[*Result]string{}
 	rejected := map[string][]*skep.RejectedImage{} // by stack
 	for _, svc := range services {
@@ -88,10 +88,10 @@ func (s *Server) LookUp(ctx context.Context, snapshot *store.Snapshot, services 
 }
 
 // selectServices returns the services of some stacks, or all that the caller may see, sorted by name.
-func selectServices(s *store.Snapshot, caller *access.Caller, stacks []string) (services []*api.Service, _ error) {
+func selectServices(s *store.Snapshot, caller *rights.Caller, stacks []string) (services []*api.Service, _ error) {
 	found := map[string]bool{}
 	for svc := range s.Services.All() {
-		subject := access.SubjectOf(svc)
+		subject := rights.SubjectOf(svc)
 		isSelected := len(stacks) == 0 || subject.Stack != "" && slices.Contains(stacks, subject.Stack)
 		if isSelected && caller.Sees(subject) && !state.IsOneOff(svc.GetSpec()) {
 			services, found[subject.Stack] = append(services, svc), true
@@ -114,7 +114,7 @@ func imageOf(svc *api.Service, uses map[string]*skep.ImageUse) (_ reference.Name
 	if !isNamed || state.IsShipped(image) {
 		return nil, service{}, false
 	}
-	update := &skep.ImageUpdate{Service: store.NameOf(svc), Stack: access.SubjectOf(svc).Stack, Image: image}
+	update := &skep.ImageUpdate{Service: store.NameOf(svc), Stack: rights.SubjectOf(svc).Stack, Image: image}
 	checked := service{update: &Result{ImageUpdate: update}}
 	checked.placement = svc.GetSpec().GetTask().GetPlacement()
 	checked.digestInFiles = strings.Contains(svc.GetSpec().GetAnnotations().GetLabels()[state.StackImageLabel], "@")
@@ -150,8 +150,8 @@ func latestUses(s *store.Snapshot) map[string]*skep.ImageUse {
 	return latest
 }
 
-func (s *Server) repositoryFor(snapshot *store.Snapshot, caller *access.Caller, svc *api.Service, name reference.Named) *repository {
-	mayUseLogins := caller.Role() != skep.Rights_DEPLOY || access.MayPull(caller.Rights.GetGrants(), name.Name())
+func (s *Server) repositoryFor(snapshot *store.Snapshot, caller *rights.Caller, svc *api.Service, name reference.Named) *repository {
+	mayUseLogins := caller.Role() != skep.Rights_DEPLOY || rights.MayPull(caller.Rights.GetGrants(), name.Name())
 	advice := "either the repository was removed, or it needs a valid login from 'swarmctl registry login " + reference.Domain(name) + "'"
 	if scope, isStored := logins.ScopeFor(snapshot, name.Name()); isStored && !mayUseLogins {
 		advice = "the stored login was not used, because the user lacks the grant --allow-registry " + scope

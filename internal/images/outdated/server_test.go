@@ -19,7 +19,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
 	"skep/internal/state"
@@ -179,7 +179,7 @@ func TestDeployUserGetsOnlyItsStacksAndLogins(t *testing.T) {
 	f.deploy("blog", "web", f.host+"/app:latest@"+digestOf("old"))
 	list := func(registries []string, stacks ...string) ([]*skep.ImageUpdate, error) {
 		granted := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}, Grants: &skep.Grants{Registries: registries}}
-		r, err := f.ListImageUpdates(access.With(t.Context(), &access.Caller{Rights: granted}), &skep.ListImageUpdatesRequest{Stacks: stacks})
+		r, err := f.ListImageUpdates(rights.With(t.Context(), &rights.Caller{Rights: granted}), &skep.ListImageUpdatesRequest{Stacks: stacks})
 		return r.GetServices(), err
 	}
 	if got, err := list([]string{f.host}); err != nil || len(got) != 1 || got[0].Service != "shop_web" || got[0].NewDigest == "" {

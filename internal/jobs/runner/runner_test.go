@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/jobs/runner"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
@@ -392,7 +392,9 @@ func TestAddingAndRemovingTheSchedule(t *testing.T) {
 	s.label(state.ScheduleLabel, "@hourly")
 	s.end(api.TaskState_COMPLETE)
 	s.expect("OK, manual succeeded 1")
-	blockers := func() string { return strings.Join(feature.RevertBlockers(feature.Table(), s.Store.Read()), "; ") }
+	blockers := func() string {
+		return strings.Join(featuregate.RevertBlockers(featuregate.Table(), s.Store.Read()), "; ")
+	}
 	if want := "remove label skep.schedule of service backup"; !strings.Contains(blockers(), want) {
 		t.Errorf("the blockers of a revert are %q, want %q", blockers(), want)
 	}

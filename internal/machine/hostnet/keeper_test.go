@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/docker/firewall"
-	"skep/internal/feature"
 )
 
 const (
@@ -80,7 +80,7 @@ func TestAddressBehindNATIsAdmitted(t *testing.T) {
 
 func TestEngineWithoutSwarmdOpensNothing(t *testing.T) {
 	runSwarm(t, func(s *swarm, a, b *machine) {
-		s.write(feature.RecordRelease)
+		s.write(featuregate.RecordRelease)
 		advance(poll)
 		s.put(engineNode("x", addrC))
 		a.wantClosed(b.addr, addrC)
@@ -94,7 +94,7 @@ func TestUpgradeDoesNotFilterBesideAnEngineWithoutSwarmd(t *testing.T) {
 		s.put(engineNode("x", addrC))
 		a.wantOpen()
 		advance(poll)
-		s.write(feature.RecordRelease)
+		s.write(featuregate.RecordRelease)
 		advance(poll)
 		s.setDown("x")
 		a.wantOpen()
@@ -114,7 +114,7 @@ func TestNobodyFiltersWhileAnAddressIsUnknown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runSwarm(t, func(s *swarm, a, b *machine) {
-				s.write(feature.RecordRelease)
+				s.write(featuregate.RecordRelease)
 				s.put(unknown)
 				s.setDown("x")
 				a.wantOpen()

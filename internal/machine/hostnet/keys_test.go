@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/docker/hostserver"
-	"skep/internal/feature"
 )
 
 func keyNamed(name string) string {
@@ -31,7 +31,7 @@ func (m *machine) reportKey(key string) *skep.WireGuardPlan {
 
 func TestOlderWorkerCannotTakeTheKeyOfAYoungerOne(t *testing.T) {
 	runSwarm(t, func(s *swarm, a, b *machine) {
-		s.write(feature.RecordRelease)
+		s.write(featuregate.RecordRelease)
 		advance(poll)
 		c := s.add("c", addrC, api.NodeRole_WORKER)
 		c.join("c")

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 )
 
@@ -29,7 +29,7 @@ func (s *slots) acquire(account string) error {
 		}
 	}
 	const reached = "it has reached its limit of %d %s%s: try again when some have ended"
-	switch share := access.Share(s.limit); {
+	switch share := rights.Share(s.limit); {
 	case account != "" && own >= share:
 		return model.Errorf(model.Exhausted, reached, share, s.what, " for one user")
 	case len(s.holders) >= s.limit:

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"

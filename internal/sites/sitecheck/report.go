@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/model"
@@ -56,7 +56,7 @@ func (s *Server) CheckSites(ctx context.Context, r *skep.CheckSitesRequest) (*sk
 		findings[o.GetId()] = o.current(stored[o.GetId()], s.cfg.Now(), site.ProxyLag(snapshot))
 		response.Sites = append(response.Sites, o.checkedSites(stored[o.GetId()])...)
 	}
-	response.Problems = s.cfg.Problems(s.cfg.Now(), snapshot, findings, access.From(ctx).Restricted())
+	response.Problems = s.cfg.Problems(s.cfg.Now(), snapshot, findings, rights.From(ctx).Restricted())
 	return response, nil
 }
 

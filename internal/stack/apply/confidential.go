@@ -2,7 +2,7 @@ package apply
 
 import (
 	"skep/api"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
 	"skep/store"
 )
 

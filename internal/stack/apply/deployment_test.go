@@ -12,8 +12,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/docker/registry"
-	"skep/internal/observe/redact"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/limit"
 	"skep/internal/stack/stacktest"

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
@@ -27,7 +27,7 @@ func (d *Deployment) file(ctx context.Context, want object.File, versions []obje
 	}
 	// Comparing the content with that of another stack's secret would confirm a guess.
 	foreign := slices.ContainsFunc(versions, func(v object.File) bool { return !d.owns(v.Annotations) })
-	if foreign && access.From(ctx).Restricted() {
+	if foreign && rights.From(ctx).Restricted() {
 		return model.Errorf(model.Exists, "it already exists outside this stack; choose another name")
 	}
 	var matching []object.File

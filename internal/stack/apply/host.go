@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/placement"
 	"skep/internal/stack/object"
@@ -187,7 +187,7 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 	if !state.HasPrivilegedSettings(spec.Task) {
 		return reviewRepeatedTargets(s, old, spec, change)
 	}
-	if access.From(ctx).Restricted() { // the guard refuses any write, and a retry must not block the other services
+	if rights.From(ctx).Restricted() { // the guard refuses any write, and a retry must not block the other services
 		if change.Action == skep.StackChange_RETRY || change.Action == skep.StackChange_RESUME {
 			change.Action = skep.StackChange_NONE
 			remark.AddWarnings(change, remark.FailedService, "it has failed, and only an admin can start a service with host settings again")

@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/placement"
 	"skep/internal/volumes/mounts"
 )
@@ -19,10 +19,10 @@ import (
 func (d *Deployment) mountsRecord(ctx context.Context, old *api.Service, spec *api.ServiceSpec) *skep.ServiceMounts {
 	s, declared := d.store.Read(), d.byName[spec.Annotations.Name].GetMounts()
 	record := mounts.WithCodePaths(s, spec, mounts.Deployed(s, spec, declared), d.acceptedCodePaths(s, old, spec))
-	if d.Options.Unattended && !access.From(ctx).Restricted() {
+	if d.Options.Unattended && !rights.From(ctx).Restricted() {
 		return record
 	}
-	byAdminOnNode := len(declared.GetLiveFiles()) > 0 && !d.Options.Rollback && !access.From(ctx).Restricted()
+	byAdminOnNode := len(declared.GetLiveFiles()) > 0 && !d.Options.Rollback && !rights.From(ctx).Restricted()
 	earlier := mounts.LiveFiles(s, spec)
 	renews := byAdminOnNode && len(earlier) > 0
 	if !renews && !d.changesTasks(s, old, spec) {

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/logins"
 	"skep/internal/state"
 	"skep/model"
@@ -20,7 +20,7 @@ func (d *Deployment) renewLogin(ctx context.Context, old *api.Service, spec *api
 	if login == nil || proto.Equal(login, old.GetSpec().GetTask().GetContainer().GetPullOptions()) {
 		return nil
 	}
-	if access.From(ctx).Restricted() && state.HasPrivilegedSettings(spec.Task) { // it keeps the admin's login
+	if rights.From(ctx).Restricted() && state.HasPrivilegedSettings(spec.Task) { // it keeps the admin's login
 		return nil
 	}
 	return d.store.Update(ctx, func(tx *store.Tx) error {

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -121,7 +121,7 @@ func (d *Deployment) loopbackNode(ctx context.Context, s *store.Snapshot, servic
 	ports, _ := state.ParseLoopbackPorts(service.LoopbackPorts) // withLoopback reports the error
 	served, _ := state.LoopbackPorts(old.GetSpec().GetTask())
 	for _, p := range ports { // the guard refuses a port that is open already, which is better than closing it
-		if c := access.From(ctx); c.Restricted() && !access.MayPublish(c.Rights.GetGrants(), p.Published()) && len(served) == 0 {
+		if c := rights.From(ctx); c.Restricted() && !rights.MayPublish(c.Rights.GetGrants(), p.Published()) && len(served) == 0 {
 			return nil, fmt.Sprintf(", or ask an admin for the grant of port %d", p.Listen.Port())
 		}
 	}

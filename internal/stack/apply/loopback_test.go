@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/health/status"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
@@ -50,7 +50,7 @@ func TestLoopbackPortNeedsItsGrant(t *testing.T) {
 	f := newLoopbackFixture(t)
 	for granted, want := range map[string]string{"8080": servedNote, "8081": "ask an admin for the grant of port 8080"} {
 		granted := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}, Grants: &skep.Grants{Ports: []string{granted}}}
-		plan, err := f.Plan(access.With(t.Context(), &access.Caller{Rights: granted}), f.Request([]*skep.StackPart{withLoopbackPort("web")}))
+		plan, err := f.Plan(rights.With(t.Context(), &rights.Caller{Rights: granted}), f.Request([]*skep.StackPart{withLoopbackPort("web")}))
 		if err != nil {
 			t.Fatal(err)
 		}

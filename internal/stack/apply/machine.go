@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -42,7 +42,7 @@ func (r *Request) chooseMachines(s *store.Snapshot) *placement.Choice {
 
 // recordMachines stores the machines of the services before the first of them is written.
 func (d *Deployment) recordMachines(ctx context.Context) error {
-	if caller := access.From(ctx); caller.Restricted() && !caller.Deploys(d.Options.Name) {
+	if caller := rights.From(ctx); caller.Restricted() && !caller.Deploys(d.Options.Name) {
 		return nil // the guard refuses its writes
 	}
 	if !d.IsProject() || d.hasFinalSpecs() || !d.chooseMachines(d.store.Read()).Changes() {

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/placement"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
@@ -40,7 +40,7 @@ type MissingFolder struct {
 // DecideMissingFolders sets MissingFolders. It records the folders that the deploy creates in the facts of the
 // services, so that the plan and every later step place a service as they would if its folder existed already.
 func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
-	restricted := access.From(ctx).Restricted()
+	restricted := rights.From(ctx).Restricted()
 	for _, service := range r.Services {
 		for _, m := range r.missingMounts(s, service) {
 			f := MissingFolder{Service: service.Spec.Annotations.Name, Mount: m, Node: r.nodeForFolder(s, service, m)}

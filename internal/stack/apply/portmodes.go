@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/feature"
 	"skep/internal/placement"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
@@ -27,7 +27,7 @@ const leavesMeshNote = "its ports leave the routing mesh, so that its programs s
 // stack, so that all steps of a deploy decide alike. Afterwards, PortModes lists only the ports whose mode Skep chooses.
 func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 	// Docker's managers would move the ports back, as would release 0.12.0, to which a swarm without the record can return.
-	awaitsUpgrade := s.Nodes.Len() > 0 && feature.RecordedRelease(s) == 0
+	awaitsUpgrade := s.Nodes.Len() > 0 && featuregate.RecordedRelease(s) == 0
 	reliedOn := r.meshPortsInUse(s)
 	for _, service := range r.Services {
 		spec := service.Spec

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
@@ -109,7 +109,7 @@ func TestPortModes(t *testing.T) {
 			if c.earlier != nil {
 				f.MustApply(withPort(append(c.earlier, withoutModes)...))
 			}
-			if err := f.Store.Update(t.Context(), feature.RecordRelease); err != nil {
+			if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
 				t.Fatal(err)
 			}
 			var got string
@@ -166,7 +166,7 @@ func TestPortModesWaitForEveryManager(t *testing.T) {
 func TestSwarmctlThatSendsNoPortModesIsRefused(t *testing.T) {
 	t.Parallel()
 	f := withIngressNetwork(t, 1)
-	if err := f.Store.Update(t.Context(), feature.RecordRelease); err != nil {
+	if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := receivePorts(f, withPort(withoutModes)); !strings.Contains(fmt.Sprint(err), "this swarmctl is too old") {
@@ -177,7 +177,7 @@ func TestSwarmctlThatSendsNoPortModesIsRefused(t *testing.T) {
 func TestTwoServicesKeepTheHostPortThatTheyShare(t *testing.T) {
 	t.Parallel()
 	f := withIngressNetwork(t, 2)
-	if err := f.Store.Update(t.Context(), feature.RecordRelease); err != nil {
+	if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
 		t.Fatal(err)
 	}
 	second := func(s *skep.StackService) { s.Spec.Annotations.Name = "second" }

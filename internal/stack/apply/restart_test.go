@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/model"
@@ -59,7 +59,7 @@ func TestWhichServicesStayDown(t *testing.T) {
 			if c.beforeUpgrade != nil {
 				f.MustApply(c.beforeUpgrade)
 			}
-			if err := f.Store.Update(t.Context(), feature.RecordRelease); err != nil {
+			if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
 				t.Fatal(err)
 			}
 			if c.before != nil {

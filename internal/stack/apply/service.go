@@ -12,9 +12,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/redact"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/registry"
-	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"

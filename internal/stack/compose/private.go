@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"skep/internal/access/keyfile"
 	"skep/internal/stack/checkout"
-	"skep/internal/stack/keyfile"
 	"skep/internal/sys/userfile"
 	"skep/internal/volumes/mounts"
 	"skep/model"

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/workload/depends"
@@ -91,7 +91,7 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 		Time: timestamppb.New(now), Message: record.Message, RecordId: record.Id,
 		Rollback: options.Rollback, Restores: record.Restores, Idle: record.Idle,
 	}
-	if caller := access.From(ctx); caller != nil {
+	if caller := rights.From(ctx); caller != nil {
 		added.User = caller.Name
 	}
 	for _, service := range next.Services {

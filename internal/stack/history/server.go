@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -38,7 +38,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *skep.ListStackRevisionsRe
 		listed.UnpinnedImages = nil
 	}
 	response := &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift, NewerData: h.newerData(s.Now())}
-	seesAllStacks := access.From(ctx).Role() != skep.Rights_DEPLOY // an obstacle may name another stack's service
+	seesAllStacks := rights.From(ctx).Role() != skep.Rights_DEPLOY // an obstacle may name another stack's service
 	if s.AutoUpdates != nil && seesAllStacks {
 		response.AutoUpdates = s.AutoUpdates(h.snapshot, h.stack)
 	}

@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
+	"skep/internal/access/userport/guard"
 	"skep/internal/stack/inspect"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/userport/guard"
 	"skep/model"
 )
 
@@ -112,8 +112,8 @@ func TestNodesAreAskedOnlyAboutWhatTheCallerMayDeploy(t *testing.T) {
 		spec.Task.GetContainer().Mounts = mounts
 		return &skep.StackService{Spec: spec}
 	}
-	user := &access.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
-	in.Inspect(access.With(t.Context(), user), []*skep.StackService{
+	user := &rights.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
+	in.Inspect(rights.With(t.Context(), user), []*skep.StackService{
 		service("app", "web"), service("app", "bind", &api.Mount{Source: "/srv/private", Target: "/x"}), service("other", "web"),
 	})
 	if !slices.Equal(asked, []string{"app_web"}) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
@@ -37,7 +37,7 @@ const anotherDeployRuns = "another deploy of the stack was still running"
 // database does. Otherwise the deploy continues with a warning.
 func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Prediction,
 ) (none backupResult, wait *skep.ApplyStackResponse, _ error) {
-	if access.From(ctx).Restricted() {
+	if rights.From(ctx).Restricted() {
 		return l.awaitDeployUserBackup(ctx, r, p)
 	}
 	stack, options := r.Options.Name, r.Options.Deploy
@@ -62,7 +62,7 @@ func (l *Leader) awaitBackup(ctx context.Context, r *apply.Request, p *plan.Pred
 	}
 	request := coverage.DeployBackup{Stack: stack, DeployID: r.Options.Record.Id, ByDefault: options.BackupIsDefault}
 	if options.BackupIsDefault && options.DefaultBackup != skep.DeployOptions_OPTIONAL {
-		request.AtRisk = p.ServicesAtRisk(access.From(ctx), r)
+		request.AtRisk = p.ServicesAtRisk(rights.From(ctx), r)
 	}
 	isRequired := len(request.AtRisk) > 0
 	request.Overdue = options.BackupIsOverdue && !isRequired

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/plan"
@@ -19,7 +19,7 @@ import (
 // awaitDeployUserBackup is awaitBackup for a deploy user.
 func (l *Leader) awaitDeployUserBackup(ctx context.Context, r *apply.Request, p *plan.Prediction,
 ) (none backupResult, wait *skep.ApplyStackResponse, _ error) {
-	atRisk := p.ServicesAtRisk(access.From(ctx), r)
+	atRisk := p.ServicesAtRisk(rights.From(ctx), r)
 	if len(atRisk) == 0 {
 		return none, nil, nil
 	}
@@ -52,7 +52,7 @@ func (l *Leader) awaitDeployUserBackup(ctx context.Context, r *apply.Request, p 
 // stillAwaitsBackup returns the response that makes a deploy user wait while the deploy's backup is running, and otherwise
 // nil. Submit calls it before measuring the baseline, because a site that the backup has paused would seem broken.
 func (l *Leader) stillAwaitsBackup(ctx context.Context, r *apply.Request) *skep.ApplyStackResponse {
-	if !access.From(ctx).Restricted() || l.backupIsOverdue(r.Options.Deploy) {
+	if !rights.From(ctx).Restricted() || l.backupIsOverdue(r.Options.Deploy) {
 		return nil
 	}
 	if coverage.RunningUpdateBackup(coverage.Plan(l.planner.Store.Read())).GetDeployId() != deployUserBackupID(r) {

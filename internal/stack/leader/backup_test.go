@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
@@ -23,7 +23,7 @@ import (
 
 // backupTrial is a deploy that gives the database of a project a new image.
 type backupTrial struct {
-	caller  *access.Caller
+	caller  *rights.Caller
 	options *skep.DeployOptions
 	// result is what the backups answer.
 	result coverage.DeployBackupResult
@@ -68,7 +68,7 @@ func (c backupTrial) run(t *testing.T) (outcome string, asked *coverage.DeployBa
 		}
 		return c.result, nil
 	}})
-	backup, wait, err := l.awaitBackup(access.With(t.Context(), c.caller), r, p)
+	backup, wait, err := l.awaitBackup(rights.With(t.Context(), c.caller), r, p)
 	switch {
 	case err != nil:
 		return "refused: " + err.Error(), asked
@@ -107,7 +107,7 @@ func TestDefaultBackupOfAnAdmin(t *testing.T) {
 		"0.13.0 takes over from a deploy":    {choice: unstated, overlaps: true, want: "deploys"},
 	} {
 		options := &skep.DeployOptions{Backup: true, BackupIsDefault: true, DefaultBackup: c.choice, BackupIsOverdue: c.overdue}
-		got, _ := backupTrial{caller: access.Admin("ann"), options: options, result: c.result, overlaps: c.overlaps}.run(t)
+		got, _ := backupTrial{caller: rights.Admin("ann"), options: options, result: c.result, overlaps: c.overlaps}.run(t)
 		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
@@ -116,7 +116,7 @@ func TestDefaultBackupOfAnAdmin(t *testing.T) {
 
 func TestBackupForADeployUser(t *testing.T) {
 	t.Parallel()
-	ci := &access.Caller{UserID: "u1", Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
+	ci := &rights.Caller{UserID: "u1", Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
 	current := func(overdue bool) *skep.DeployOptions {
 		return &skep.DeployOptions{DefaultBackup: skep.DeployOptions_OPTIONAL, BackupIsOverdue: overdue}
 	}

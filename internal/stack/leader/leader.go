@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/images/outdated"
 	"skep/internal/stack/deploy"
@@ -203,10 +203,10 @@ func withdrawal(s *store.Snapshot, d *skep.StackDeploy) string {
 	case role == skep.Rights_ADMIN:
 		return ""
 	case role != caller.Rights.GetRole():
-		return "user " + caller.Name + " now has the " + access.RoleName(role) + " role"
+		return "user " + caller.Name + " now has the " + rights.RoleName(role) + " role"
 	}
-	for _, lost := range access.Lost(caller.Rights, user.Rights) {
-		if unrelated := lost.Kind == access.ExecGrant || lost.Kind == access.StackGrant && lost.Value != d.Stack; !unrelated {
+	for _, lost := range rights.Lost(caller.Rights, user.Rights) {
+		if unrelated := lost.Kind == rights.ExecGrant || lost.Kind == rights.StackGrant && lost.Value != d.Stack; !unrelated {
 			return "user " + caller.Name + " has lost the grant of " + lost.String()
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/object"
 	"skep/model"
 	"skep/store"
@@ -63,7 +63,7 @@ func (r *run) checkReplacedFile(s *store.Snapshot, spec *api.ServiceSpec, file o
 		if !slices.Contains(u.GetRights().GetStacks(), file.Annotations.GetLabels()[model.StackLabel]) {
 			continue
 		}
-		asUser := access.With(context.Background(), &access.Caller{UserID: u.Id, Name: u.Name, Rights: u.Rights})
+		asUser := rights.With(context.Background(), &rights.Caller{UserID: u.Id, Name: u.Name, Rights: u.Rights})
 		if r.leader.cfg.CheckService(asUser, s, spec) != nil {
 			return model.Errorf(model.Denied, "it cannot return, because its %s %s was deleted and created again, possibly by the user %s, "+
 				"who could not deploy this service; see 'swarmctl audit', and deploy the earlier files again", file.Kind, file.Name(), u.Name)

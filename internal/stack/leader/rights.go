@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/model"
 	"skep/store"
 )
@@ -14,7 +14,7 @@ import (
 
 // startedByOther reports whether the caller in ctx is a restricted user who has not started r.
 func (r *run) startedByOther(ctx context.Context) bool {
-	caller := access.From(ctx)
+	caller := rights.From(ctx)
 	return caller.Restricted() && caller.UserID != r.record.Caller.GetUserId()
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/apply"
@@ -167,7 +167,7 @@ func (r *run) asCaller(ctx context.Context) context.Context {
 	if c == nil {
 		return ctx
 	}
-	return access.With(ctx, &access.Caller{UserID: c.UserId, Name: c.Name, Rights: c.Rights})
+	return rights.With(ctx, &rights.Caller{UserID: c.UserId, Name: c.Name, Rights: c.Rights})
 }
 
 // checkRights returns why the caller could not have written a spec.

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
@@ -49,7 +49,7 @@ func (l *Leader) ListDeploys(ctx context.Context, r *skep.ListDeploysRequest) (*
 // CancelDeploy stops a deploy, or all deploys of a stack that is about to be removed.
 func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) (*skep.CancelDeployResponse, error) {
 	user := "another client"
-	if caller := access.From(ctx); caller != nil && caller.Name != "" {
+	if caller := rights.From(ctx); caller != nil && caller.Name != "" {
 		user = caller.Name
 	}
 	return &skep.CancelDeployResponse{}, l.deployLock.do(ctx, func() error {

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
@@ -92,7 +92,7 @@ func sitesOf(s *store.Snapshot, stack string) (sites []*skep.AwaitedSite) {
 // adaptForeignSites adapts d to the caller's rights. For a restricted user, it removes the sites of other stacks. For an
 // admin, it keeps them, and appends their failures to the cause.
 func adaptForeignSites(ctx context.Context, d *skep.StackDeploy) {
-	if access.From(ctx).Restricted() {
+	if rights.From(ctx).Restricted() {
 		d.Sites = slices.DeleteFunc(d.Sites, (*skep.AwaitedSite).GetForeign)
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
@@ -170,7 +170,7 @@ func wholeStack(r *apply.Request) *apply.Request {
 
 // startFor starts a deploy for the caller in ctx, unless the caller has already disconnected.
 func (l *Leader) startFor(ctx context.Context, d *skep.StackDeploy, r *apply.Request, record *skep.StackRecord, p *plan.Prediction, older []*run) error {
-	if c := access.From(ctx); c != nil {
+	if c := rights.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
 	return l.commitLock.do(ctx, func() error {

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/apply"
@@ -50,7 +50,7 @@ func runningUpdate(s *store.Snapshot, stack string) *skep.UnattendedUpdate {
 }
 
 func asUpdate(ctx context.Context) context.Context {
-	return access.With(ctx, access.Admin(state.UpdateAuthor))
+	return rights.With(ctx, rights.Admin(state.UpdateAuthor))
 }
 
 // stepUpdates advances every unattended update, and reports whether any was running.

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -220,7 +220,7 @@ func abandonUpdate(ctx context.Context, in *store.Store, u *skep.UnattendedUpdat
 // The update's rollback with data has begun to stop the stack.
 func (l *Leader) endUpdateForCommand(ctx context.Context, stack, command string, validate func() error) error {
 	record := runningUpdate(l.planner.Store.Read(), stack)
-	if caller := access.From(ctx); record == nil || caller.Restricted() && !caller.Deploys(stack) {
+	if caller := rights.From(ctx); record == nil || caller.Restricted() && !caller.Deploys(stack) {
 		return nil
 	}
 	running, err := l.running(stack)

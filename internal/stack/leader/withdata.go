@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/restore"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
@@ -57,7 +57,7 @@ func (l *Leader) stepDataRollbacks(ctx context.Context) (busy bool, _ error) {
 		busy = true
 		b := &dataRollback{Leader: l, record: record}
 		if c := record.Caller; c != nil {
-			errs = append(errs, b.step(access.With(ctx, &access.Caller{UserID: c.UserId, Name: c.Name, Rights: c.Rights})))
+			errs = append(errs, b.step(rights.With(ctx, &rights.Caller{UserID: c.UserId, Name: c.Name, Rights: c.Rights})))
 		} else {
 			errs = append(errs, b.step(ctx))
 		}

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/restore"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/backupchoice"
@@ -203,8 +203,8 @@ func (l *Leader) RevertedService(ctx context.Context, stack, name string) (*api.
 // environment and the targets of the mounts, which a database's update may change.
 func (l *Leader) hasNoMoreRights(ctx context.Context, s *store.Snapshot, earlier, present *api.ServiceSpec) bool {
 	stack := earlier.Annotations.Labels[model.StackLabel]
-	anyDeployer := &access.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{stack}}}
-	if l.cfg.CheckService(access.With(ctx, anyDeployer), s, earlier) == nil {
+	anyDeployer := &rights.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{stack}}}
+	if l.cfg.CheckService(rights.With(ctx, anyDeployer), s, earlier) == nil {
 		return true
 	}
 	withoutVersion := func(spec *api.ServiceSpec) *api.TaskSpec {

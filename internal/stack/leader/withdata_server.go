@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restore"
 	"skep/internal/stack/apply"
@@ -126,7 +126,7 @@ func (l *Leader) StartDataRollback(ctx context.Context, r *apply.Request, confir
 		return nil, err
 	}
 	b := &skep.DataRollback{Id: record.Id, Stack: stack, Revision: record.Restores, Backup: plan.Backup, Except: except}
-	if c := access.From(ctx); c != nil {
+	if c := rights.From(ctx); c != nil {
 		b.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
 	b.Pulls = plannedPulls(r, p)
@@ -179,7 +179,7 @@ func (l *Leader) storeDataRollback(ctx context.Context, b *skep.DataRollback, r 
 // shownDataRollback returns the running or the latest rollback of a stack as the caller may see it, or nil.
 func shownDataRollback(ctx context.Context, s *store.Snapshot, stack string) *skep.DataRollback {
 	b, exists := collection.DataRollbacks().Get(s, state.DataRollbackID(stack))
-	caller := access.From(ctx)
+	caller := rights.From(ctx)
 	if !exists || caller.Restricted() && !caller.Deploys(stack) {
 		return nil
 	}
@@ -197,8 +197,8 @@ func shownDataRollback(ctx context.Context, s *store.Snapshot, stack string) *sk
 
 // cancelDataRollback gives up a rollback during PREPARING or STOPPING. It refuses once the stack has stopped completely.
 func (l *Leader) cancelDataRollback(ctx context.Context, record *skep.DataRollback, user string) error {
-	if caller := access.From(ctx); caller.Restricted() {
-		return caller.Admit(access.Admins, "cancelling a rollback with data")
+	if caller := rights.From(ctx); caller.Restricted() {
+		return caller.Admit(rights.Admins, "cancelling a rollback with data")
 	}
 	if record.Phase != skep.DataRollback_PREPARING && record.Phase != skep.DataRollback_STOPPING {
 		return model.Errorf(model.Precondition, "stack %.80q has stopped, and its data is being replaced: wait with 'swarmctl stack wait %s'",

@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/health"
 	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
@@ -61,7 +61,7 @@ func newSwarm(t *testing.T) *swarm {
 	t.Parallel()
 	w := &swarm{Cluster: sim.NewCluster(), t: t, digests: map[string]string{}, newerTags: map[string][]string{}}
 	w.Draw(t, "node a")
-	w.Do(t, feature.RecordRelease)
+	w.Do(t, featuregate.RecordRelease)
 	return w
 }
 
@@ -393,7 +393,7 @@ func TestSkips(t *testing.T) {
 
 func TestNothingHappensBeforeEveryManagerIsUpgraded(t *testing.T) {
 	w := newSwarm(t)
-	w.Do(t, feature.ForgetRelease)
+	w.Do(t, featuregate.ForgetRelease)
 	w.deploy("shop_web", "app:1", daily, "0s")
 	w.digests["app:1"] = "v2"
 	w.nights(2)

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
 	"skep/internal/images/outdated"
@@ -77,7 +77,7 @@ func (r *Runner) Run(ctx context.Context) error {
 // Step does what is due. It starts at most one update, and does not wait for it.
 func (r *Runner) Step(ctx context.Context) error {
 	s := r.Store.Read()
-	if feature.RecordedRelease(s) == 0 { // the swarm can still return to managers that would not continue an update
+	if featuregate.RecordedRelease(s) == 0 { // the swarm can still return to managers that would not continue an update
 		return nil
 	}
 	for _, stack := range stacksOf(s) {

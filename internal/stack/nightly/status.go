@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/health/status"
 	"skep/internal/observe/describe"
 	"skep/internal/stack/leader"
@@ -63,7 +63,7 @@ func lastText(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 
 // forecast says what the next turn of a tag would do if nothing changed. record may be nil.
 func forecast(s *store.Snapshot, t *tag, record *skep.AutoUpdates, now time.Time) string {
-	if feature.RecordedRelease(s) == 0 {
+	if featuregate.RecordedRelease(s) == 0 {
 		return "waits until every manager runs this release: run 'swarmctl cluster upgrade'"
 	}
 	f := entryOf(record, t.name)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/images/thirdparty"
 	"skep/internal/stack/apply"
@@ -19,7 +19,7 @@ import (
 //
 // If the caller is an admin, only third-party images count. If the caller is a deploy user, every image from a registry
 // counts. The result is empty for a rollback, and if backups are off or suspended.
-func (p *Prediction) ServicesAtRisk(caller *access.Caller, r *apply.Request) (names []string) {
+func (p *Prediction) ServicesAtRisk(caller *rights.Caller, r *apply.Request) (names []string) {
 	s, stack := p.Before, r.Options.Name
 	if r.Options.Rollback || p.After == nil || !backupsAreOn(p) || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
 		return nil
@@ -45,7 +45,7 @@ func (p *Prediction) ServicesAtRisk(caller *access.Caller, r *apply.Request) (na
 	return names
 }
 
-func (p *Prediction) mayConvertData(caller *access.Caller, reports *claims.Index, spec *api.ServiceSpec) bool {
+func (p *Prediction) mayConvertData(caller *rights.Caller, reports *claims.Index, spec *api.ServiceSpec) bool {
 	if !p.getsPulledImage(spec) {
 		return false
 	}

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/store"
@@ -93,8 +93,8 @@ func TestPlanRequiresABackupForANewImage(t *testing.T) {
 			t.Errorf("%s: got %v", name, p)
 		}
 		// The leader saves the stack for a deploy user, whose swarmctl must not ask for that.
-		ci := &access.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
-		p, err := f.Plan(access.With(t.Context(), ci), f.Request(next))
+		ci := &rights.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
+		p, err := f.Plan(rights.With(t.Context(), ci), f.Request(next))
 		if err != nil || p.BacksUpByDefault || strings.Contains(p.BackupNote, "the leader saves it first") != c.want {
 			t.Errorf("%s: a deploy user has got %v, %v", name, p, err)
 		}

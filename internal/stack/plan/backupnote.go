@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/images/thirdparty"
 	"skep/internal/stack/apply"
@@ -21,7 +21,7 @@ import (
 
 // noteLastBackup adds a note with the age of the last backup, if a project with data gets a new image from a registry. It
 // also sets whether "swarmctl up" must back the data up first (RequiresBackup), or at least tries to (BacksUpByDefault).
-func noteLastBackup(caller *access.Caller, r *apply.Request, p *Prediction, now time.Time) {
+func noteLastBackup(caller *rights.Caller, r *apply.Request, p *Prediction, now time.Time) {
 	if r.Options.Rollback || p.After == nil || !slices.ContainsFunc(r.Specs(), p.getsPulledImage) {
 		return
 	}
@@ -80,7 +80,7 @@ func isChanging(s *store.Snapshot, stack string) bool {
 // The result is true if backups are on, the caller is not restricted, any service gets a new third-party image, and at
 // least one of the project's backup items has been saved before. The last condition exists because a project's first
 // backup can take hours. saved has the latest result for each item.
-func wantsOptionalBackup(caller *access.Caller, r *apply.Request, p *Prediction, saved []*skep.DataBackup) bool {
+func wantsOptionalBackup(caller *rights.Caller, r *apply.Request, p *Prediction, saved []*skep.DataBackup) bool {
 	if caller.Restricted() || !backupsAreOn(p) {
 		return false
 	}

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
@@ -56,7 +56,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	d := s.newDryDeployment(r, before, needRoom)
 	sim := d.sim
 	defer sim.Close()
-	d.restricted = access.From(ctx).Restricted()
+	d.restricted = rights.From(ctx).Restricted()
 	if err := d.storeDeployRecord(s.Now()); err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 	}
 	d.writtenFiles, p.newFolders = s.findWrittenFiles(ctx, d), d.newFolders()
 	d.noteFolders(p.newFolders)
-	d.routeLosses = routeLosses(access.From(ctx), p)
+	d.routeLosses = routeLosses(rights.From(ctx), p)
 	p.carries = d.findCarries()
 	p.Plan.Losses = d.reviewLosses()
 	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }

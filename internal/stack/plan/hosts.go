@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/access"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
+	"skep/internal/access/rights"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
@@ -20,7 +20,7 @@ import (
 // takenHosts returns, by service name, a loss for each HTTP host name that the deployment begins to share with another
 // stack. Two stacks with identical sets of host names may be a blue-green pair, so they only get the warning of
 // warnOfRouting.
-func takenHosts(caller *access.Caller, p *Prediction) map[string][]loss {
+func takenHosts(caller *rights.Caller, p *Prediction) map[string][]loss {
 	type overlap struct{ host, rival string }
 	overlapOf := func(m site.Mistake) overlap { return overlap{strings.ToLower(m.SharedHost), ownerOf(m.Other)} }
 	known := map[overlap]bool{}
@@ -34,7 +34,7 @@ func takenHosts(caller *access.Caller, p *Prediction) map[string][]loss {
 		}
 		known[overlapOf(m)] = true
 		rival := "another stack"
-		if caller.Sees(access.SubjectOf(m.Other)) {
+		if caller.Sees(rights.SubjectOf(m.Other)) {
 			rival = "the service " + store.NameOf(m.Other)
 		}
 		advice := "remove the host from one of them"

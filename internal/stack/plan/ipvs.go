@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/ipvs"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/remark"
@@ -31,7 +31,7 @@ func noteSuppliedDNSRR(r *apply.Request, p *Prediction) {
 
 // warnOfMissingIPVS warns of the stack's tasks that will not reach virtual IPs because their node lacks IPVS, with one
 // warning for each node. Every deploy repeats the warning, because the project does not work.
-func warnOfMissingIPVS(caller *access.Caller, r *apply.Request, p *Prediction) {
+func warnOfMissingIPVS(caller *rights.Caller, r *apply.Request, p *Prediction) {
 	if p.After == nil {
 		return
 	}

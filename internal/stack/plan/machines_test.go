@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/placement"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
@@ -23,7 +23,7 @@ func webAndDatabase() []*skep.StackPart {
 func planOn(t *testing.T, f stacktest.Fixture, node string, parts []*skep.StackPart) (*skep.StackPlan, error) {
 	r := f.Request(parts)
 	r.Options.NodeId = node
-	return f.Plan(access.With(t.Context(), access.Admin("root")), r)
+	return f.Plan(rights.With(t.Context(), rights.Admin("root")), r)
 }
 
 func removeServices(t *testing.T, f stacktest.Fixture) {
@@ -172,7 +172,7 @@ func TestAPathOnADrainedMachineHasNotVanished(t *testing.T) {
 	f.MustApply(library())
 	drain(t, f, "n0")
 	plan := func(part *skep.StackPart) *skep.StackPlan {
-		ctx := access.With(t.Context(), access.Admin("root"))
+		ctx := rights.With(t.Context(), rights.Admin("root"))
 		plan, err := f.Plan(ctx, decided(ctx, f, part))
 		if err != nil {
 			t.Fatal(err)
@@ -194,7 +194,7 @@ func TestTheCopyOnADrainedMachineIsNotAdvisedForAPathThatHasVanished(t *testing.
 	f := stacktest.New(t, 2)
 	f.MustApply(imageDB(withFolder(skep.NodePath_LOCAL_FOLDER, skep.NodePath_MISSING), readOnly))
 	drain(t, f, "n1")
-	ctx := access.With(t.Context(), access.Admin("root"))
+	ctx := rights.With(t.Context(), rights.Admin("root"))
 	plan, err := f.Plan(ctx, decided(ctx, f, imageDB(withFolder(skep.NodePath_MISSING, skep.NodePath_LOCAL_FOLDER), readOnly, newLevel)))
 	if err != nil {
 		t.Fatal(err)

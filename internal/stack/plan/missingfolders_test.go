@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
@@ -130,7 +130,7 @@ func TestMissingFolders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes, ctx := 1, access.With(t.Context(), access.Admin("root"))
+			nodes, ctx := 1, rights.With(t.Context(), rights.Admin("root"))
 			if c.secondNode {
 				nodes = 2
 			}
@@ -146,7 +146,7 @@ func TestMissingFolders(t *testing.T) {
 			}
 			caller := ctx
 			if c.restricted {
-				caller = access.With(ctx, &access.Caller{UserID: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY}})
+				caller = rights.With(ctx, &rights.Caller{UserID: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY}})
 			}
 			plan, err := f.Plan(ctx, decided(caller, f, parts...))
 			if err != nil {
@@ -166,7 +166,7 @@ func TestMissingFolders(t *testing.T) {
 
 func TestOnlyAnAcceptedDeployCreatesFolders(t *testing.T) {
 	t.Parallel()
-	f, ctx := stacktest.New(t, 1), access.With(t.Context(), access.Admin("root"))
+	f, ctx := stacktest.New(t, 1), rights.With(t.Context(), rights.Admin("root"))
 	var asked []string
 	var failure error
 	f.Ask = func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {

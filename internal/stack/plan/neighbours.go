@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
@@ -76,7 +76,7 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 
 // noteTwinStack tells the first deploy of a project that another stack has the same services, as it does after the
 // project's folder was renamed.
-func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
+func noteTwinStack(caller *rights.Caller, r *apply.Request, p *Prediction) {
 	isFirst := len(object.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
 	if !isFirst || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
 		return
@@ -84,7 +84,7 @@ func noteTwinStack(caller *access.Caller, r *apply.Request, p *Prediction) {
 	var twins []string
 	seen := map[string]bool{"": true}
 	for v := range p.Before.Services.All() {
-		subject := access.SubjectOf(v)
+		subject := rights.SubjectOf(v)
 		if !seen[subject.Stack] && caller.Sees(subject) && hasServicesOf(p.Before, subject.Stack, r) {
 			twins = append(twins, subject.Stack)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/remark"
@@ -56,17 +56,17 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 		}
 	}
 	warnOfNeighbours(r, p)
-	noteTwinStack(access.From(ctx), r, p)
+	noteTwinStack(rights.From(ctx), r, p)
 	noteWatchtower(r.Options.Name, r.Specs(), p)
 	noteSuppliedDNSRR(r, p)
-	warnOfMissingIPVS(access.From(ctx), r, p)
+	warnOfMissingIPVS(rights.From(ctx), r, p)
 	warnOfImageFaults(r, p)
 	warnOfRefusedPorts(p)
 	warnOfUnapplied(r, p)
 	s.warnOfFailingChecks(ctx, r, p)
 	warnOfRouting(ctx, r, p)
 	describeMachines(r, p)
-	noteLastBackup(access.From(ctx), r, p, s.Now())
+	noteLastBackup(rights.From(ctx), r, p, s.Now())
 	history.NoteDrift(p.Before, p.Plan)
 	if r.Options.Rollback {
 		p.Plan.OlderImages = history.OlderImages(p.Before, r.Options.Name, r.Specs())

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/access"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
+	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/model"
@@ -51,7 +51,7 @@ func hideInProblems(r *apply.Request, snapshot *store.Snapshot, problems []*skep
 				delete(values, value)
 			}
 		}
-		reason, advice := access.CutGrantAdvice(p.Message) // the command must work when pasted
+		reason, advice := rights.CutGrantAdvice(p.Message) // the command must work when pasted
 		if hidden := values.Message(reason); hidden != reason {
 			p.Message = hidden + "; add --show-env to see the whole error" + advice
 		}

@@ -5,20 +5,20 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/access"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
+	"skep/internal/access/rights"
 	"skep/internal/sites/site"
 	"skep/store"
 )
 
 // routeLosses returns, by service name, what the deployment takes from the routes of other stacks, or loses to them.
-func routeLosses(caller *access.Caller, p *Prediction) map[string][]loss {
+func routeLosses(caller *rights.Caller, p *Prediction) map[string][]loss {
 	type conflict struct{ victim, topic, host string }
 	conflictOf := func(m site.Mistake) conflict {
 		return conflict{ownerOf(m.Service), m.Topic, strings.ToLower(m.SharedHost)}
 	}
 	// With this filter, site.Mistakes does not compare Traefik options with those of a stack that the caller may not see.
-	sees := func(o store.Object) bool { return caller.Sees(access.SubjectOf(o)) }
+	sees := func(o store.Object) bool { return caller.Sees(rights.SubjectOf(o)) }
 	known := map[conflict]bool{}
 	for _, m := range harmToOthers(p.Before, p.Plan.Stack, sees) {
 		known[conflictOf(m)] = true

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/redact"
+	"skep/internal/access/rights"
 	"skep/internal/observe/problem"
-	"skep/internal/observe/redact"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/remark"
@@ -23,7 +23,7 @@ func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 		return
 	}
 	warnOfDroppedHosts(p)
-	sees := func(o store.Object) bool { return access.From(ctx).Sees(access.SubjectOf(o)) }
+	sees := func(o store.Object) bool { return rights.From(ctx).Sees(rights.SubjectOf(o)) }
 	added := addedMistakes(r, p, sees)
 	changes, finder := serviceChanges(p.Plan.Changes), redact.NewFinder(p.After)
 	ownTopics := map[string]bool{}

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/model"
@@ -35,8 +35,8 @@ func withNeighbour(t *testing.T, spec *api.ServiceSpec) stacktest.Fixture {
 
 func planAs(t *testing.T, f stacktest.Fixture, role skep.Rights_Role, spec *api.ServiceSpec) *skep.StackPlan {
 	t.Helper()
-	caller := &access.Caller{Rights: &skep.Rights{Role: role, Stacks: []string{"app"}}}
-	plan, err := f.Plan(access.With(t.Context(), caller), f.Request([]*skep.StackPart{stacktest.ServicePart(spec)}))
+	caller := &rights.Caller{Rights: &skep.Rights{Role: role, Stacks: []string{"app"}}}
+	plan, err := f.Plan(rights.With(t.Context(), caller), f.Request([]*skep.StackPart{stacktest.ServicePart(spec)}))
 	if err != nil || len(plan.Problems) > 0 {
 		t.Fatal(plan, err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
@@ -54,7 +54,7 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 		return
 	}
 	check := portCheck{
-		Prediction: p, restricted: access.From(ctx).Restricted(), ofOtherStacks: bindingsOfOthers(p),
+		Prediction: p, restricted: rights.From(ctx).Restricted(), ofOtherStacks: bindingsOfOthers(p),
 		replies: hostsettings.PortHolders(ctx, s.Ask, p.Before, numbersOf(added)),
 	}
 	changes := serviceChanges(p.Plan.Changes)

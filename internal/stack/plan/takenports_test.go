@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -139,7 +139,7 @@ func TestTakenPorts(t *testing.T) {
 			r.Options.Prune, r.Options.Handover, r.Options.Rollback = true, true, c.rollback
 			ctx := t.Context()
 			if c.restricted {
-				ctx = access.With(ctx, &access.Caller{UserID: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}})
+				ctx = rights.With(ctx, &rights.Caller{UserID: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}})
 			}
 			plan, err := f.Plan(ctx, r)
 			if err != nil {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
+	"skep/internal/access/keyfile"
 	"skep/internal/stack/compose"
-	"skep/internal/stack/keyfile"
 )
 
 // readers is how many files are read at once. On a cold cache, the search mostly waits for the disk.

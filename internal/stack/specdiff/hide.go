@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/observe/redact"
+	"skep/internal/access/redact"
 )
 
 var composeKey = regexp.MustCompile(`^(?:deploy\.)?[^.]*`)

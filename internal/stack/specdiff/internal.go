@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/model"
 )
 
@@ -18,7 +18,7 @@ func WithoutInternalLabels(fields []*skep.FieldChange) []*skep.FieldChange {
 	var shown []*skep.FieldChange
 	for _, f := range fields {
 		key, isLabel := strings.CutPrefix(strings.TrimPrefix(f.Path, "deploy."), "labels.")
-		if isLabel && feature.IsInternalLabel(key) {
+		if isLabel && featuregate.IsInternalLabel(key) {
 			continue
 		}
 		if strings.HasPrefix(f.Path, "volumes.") && f.New != nil {
@@ -31,7 +31,7 @@ func WithoutInternalLabels(fields []*skep.FieldChange) []*skep.FieldChange {
 }
 
 func dropIfInternal(label string) string {
-	if feature.IsInternalLabel(volumeLabel.FindStringSubmatch(label)[1]) {
+	if featuregate.IsInternalLabel(volumeLabel.FindStringSubmatch(label)[1]) {
 		return ""
 	}
 	return label

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/dryrun"
 	"skep/internal/stack/plan"
@@ -133,7 +133,7 @@ func (f Fixture) MustRecord(id string, parts ...*skep.StackPart) uint64 {
 	f.tb.Helper()
 	r := f.Request(parts)
 	r.Options.Record = &skep.StackRecord{Id: id}
-	number, err := f.Record(access.With(f.tb.Context(), access.Admin("ci")), r)
+	number, err := f.Record(rights.With(f.tb.Context(), rights.Admin("ci")), r)
 	if err != nil {
 		f.tb.Fatal(err)
 	}

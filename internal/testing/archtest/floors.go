@@ -16,7 +16,7 @@ var floors = [][]string{
 	{"plugin", "internal/sys"},
 	{"ca", "store"},
 	{"client", "raft", "internal/access"},
-	{"internal/feature", "internal/observe"},
+	{"internal/access/featuregate", "internal/observe"},
 	{"rpc", "internal/workload"},
 	{"internal/tunnel", "internal/volumes"},
 	{"internal/sites"},
@@ -24,7 +24,7 @@ var floors = [][]string{
 	{
 		"manager/allocator", "manager/assignments", "manager/csi", "manager/gossip", "manager/issuer",
 		"manager/orchestrator", "manager/reaper", "manager/rotator", "manager/scheduler",
-		"agent", "internal/images", "internal/userport",
+		"agent", "internal/images", "internal/access/userport",
 	},
 	{
 		"manager/caserver", "manager/controlapi", "manager/dispatcher", "manager/logbroker",

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/testing/testcluster"
 )
 
@@ -26,8 +26,8 @@ func TestTokenIsServedOnFullDiskAndRecordedLater(t *testing.T) {
 			}})
 			cancel()
 		}
-		control := api.NewControlClient(access.Conn{ClientConnInterface: m.Socket()})
-		r, err := control.ListClusters(access.With(t.Context(), access.Admin("ann")), &api.ListClustersRequest{})
+		control := api.NewControlClient(rights.Conn{ClientConnInterface: m.Socket()})
+		r, err := control.ListClusters(rights.With(t.Context(), rights.Admin("ann")), &api.ListClustersRequest{})
 		if err != nil || r.Clusters[0].GetRootCa().GetJoinTokens().GetWorker() == "" {
 			t.Fatalf("got %v, %v", r, err)
 		}

@@ -19,7 +19,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/machine/responder"
 	"skep/internal/testing/testcluster"
 	"skep/internal/tunnel"
@@ -268,14 +268,14 @@ func TestSessionsPerNodeAreLimited(t *testing.T) {
 
 func TestOneUserGetsHalfOfTheSessionsThroughAllManagers(t *testing.T) {
 	withTunnels(t, 2, func(s tunnelSwarm) {
-		ann := access.Admin("ann")
+		ann := rights.Admin("ann")
 		ann.UserID = "id"
 		request := &skep.ExecRequest{
 			Task: &skep.TaskSelector{ServiceId: s.service}, Command: &skep.ExecCommand{Argv: []string{"cat"}, Stdin: true},
 		}
 		for i := range responder.MaxSessions/2 + 1 {
-			conn := access.Conn{ClientConnInterface: s.Machine([]string{"m1", "m2"}[i%2]).Socket()}
-			_, err := tunnel.Exec(access.With(s.T().Context(), ann), skep.NewTunnelClient(conn), request)
+			conn := rights.Conn{ClientConnInterface: s.Machine([]string{"m1", "m2"}[i%2]).Socket()}
+			_, err := tunnel.Exec(rights.With(s.T().Context(), ann), skep.NewTunnelClient(conn), request)
 			if refused := status.Code(err) == codes.ResourceExhausted; refused != (i == responder.MaxSessions/2) {
 				t.Fatalf("session %d: got %v", i, err)
 			}

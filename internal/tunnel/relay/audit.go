@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/api"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/model"
@@ -36,7 +36,7 @@ func (s *Server) audit(ctx context.Context, action string, key forward) error {
 	if action != actionForward {
 		return s.Audit(ctx, action, key.target, key.detail)
 	}
-	if caller := access.From(ctx); caller != nil {
+	if caller := rights.From(ctx); caller != nil {
 		key.userID, key.user = caller.UserID, caller.Name
 	}
 	s.mu.Lock()

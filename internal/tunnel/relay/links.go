@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc"
@@ -189,7 +189,7 @@ func (l *Links) open(
 	}
 	select {
 	case stream := <-attached:
-		return stream, stream.Send(&skep.ManagerMessage{Message: request.Message, Account: access.From(ctx).Account()})
+		return stream, stream.Send(&skep.ManagerMessage{Message: request.Message, Account: rights.From(ctx).Account()})
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(attachTimeout):

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -21,7 +21,7 @@ const (
 
 // machineStats measures whole machines. It leaves out the nodes that do not exist.
 func (s *Server) machineStats(ctx context.Context, nodeIDs []string) (*skep.StatsResponse, error) {
-	if caller := access.From(ctx); caller.Restricted() {
+	if caller := rights.From(ctx); caller.Restricted() {
 		return nil, caller.Deny("measuring machines needs the admin role")
 	}
 	if len(nodeIDs) > maxMachines {

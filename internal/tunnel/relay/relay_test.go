@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/state"
 	"skep/model"
 	"skep/rpc"
@@ -93,7 +93,7 @@ func TestEngineWithoutSwarmdGetsAdvice(t *testing.T) {
 func TestStatsHideOtherStacks(t *testing.T) {
 	t.Parallel()
 	s := testStore(t).Read()
-	ci := &access.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}}}
+	ci := &rights.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}}}
 	if got, err := selectServices(s, ci, nil); err != nil || len(got) != 1 || got[0].GetId() != "web" {
 		t.Errorf("got %v, %v", got, err)
 	}
@@ -110,7 +110,7 @@ func TestMachineStats(t *testing.T) {
 		t.Errorf("got %v, %v; want only that the node without a swarmd is silent", got, err)
 	}
 	for _, role := range []skep.Rights_Role{skep.Rights_READ, skep.Rights_DEPLOY} {
-		ctx := access.With(t.Context(), &access.Caller{Rights: &skep.Rights{Role: role}})
+		ctx := rights.With(t.Context(), &rights.Caller{Rights: &skep.Rights{Role: role}})
 		if _, err := s.Stats(ctx, request); model.KindOf(err) != model.Denied {
 			t.Errorf("the role %v got %v", role, err)
 		}
@@ -140,7 +140,7 @@ func TestAudit(t *testing.T) {
 			{0, "ann", actionExec, 3}, {0, "ann", actionExec, 4}, {auditInterval, "ann", actionForward, 5},
 		} {
 			time.Sleep(step.wait)
-			s.audit(access.With(t.Context(), access.Admin(step.user)), step.action, forward{target: "web.4"})
+			s.audit(rights.With(t.Context(), rights.Admin(step.user)), step.action, forward{target: "web.4"})
 			if entries != step.want {
 				t.Fatalf("step %d: %d entries, want %d", i, entries, step.want)
 			}

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
+	"skep/internal/access/rights"
 	"skep/internal/observe/describe"
 	"skep/model"
 	"skep/store"
@@ -25,7 +25,7 @@ func (s *Server) Stats(ctx context.Context, r *skep.StatsRequest) (*skep.StatsRe
 		return s.machineStats(ctx, r.NodeIds)
 	}
 	snapshot := s.Store.Read()
-	services, err := selectServices(snapshot, access.From(ctx), r.GetServiceIds())
+	services, err := selectServices(snapshot, rights.From(ctx), r.GetServiceIds())
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +76,8 @@ func (s *Server) Stats(ctx context.Context, r *skep.StatsRequest) (*skep.StatsRe
 }
 
 // selectServices returns the services with the given IDs, or all that the caller may see, by name.
-func selectServices(s *store.Snapshot, caller *access.Caller, ids []string) ([]*api.Service, error) {
-	hidden := func(service *api.Service) bool { return !caller.Sees(access.SubjectOf(service)) }
+func selectServices(s *store.Snapshot, caller *rights.Caller, ids []string) ([]*api.Service, error) {
+	hidden := func(service *api.Service) bool { return !caller.Sees(rights.SubjectOf(service)) }
 	var services []*api.Service
 	if len(ids) == 0 {
 		services = slices.DeleteFunc(slices.Collect(s.Services.All()), hidden)

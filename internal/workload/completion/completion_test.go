@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/feature"
+	"skep/internal/access/featuregate"
 	"skep/internal/state"
 	"skep/internal/workload/completion"
 	"skep/manager/allocator"
@@ -306,7 +306,7 @@ func TestAskingForAutomaticUpdatesRunsNoJob(t *testing.T) {
 
 func TestRecordDoesNotBlockARevert(t *testing.T) {
 	t.Parallel()
-	if blockers := feature.RevertBlockers(feature.Table(), newSwarm(t).Store.Read()); len(blockers) > 0 {
+	if blockers := featuregate.RevertBlockers(featuregate.Table(), newSwarm(t).Store.Read()); len(blockers) > 0 {
 		t.Errorf("got the blockers %q", blockers)
 	}
 }

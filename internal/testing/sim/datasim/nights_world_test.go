@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/backup/coverage"
-	"skep/internal/feature"
 	"skep/internal/images/outdated"
 	"skep/internal/jobs/schedule"
 	"skep/internal/stack"
@@ -68,7 +68,7 @@ type repair struct {
 func newNightWorld(seed uint64) *nightWorld {
 	w := &nightWorld{updateWorld: newUpdateWorld(), defect: func(*nightWorld) {}, triedIn: map[string]string{}}
 	w.rand = rand.New(rand.NewPCG(seed, 0))
-	w.Do(w, feature.RecordRelease)
+	w.Do(w, featuregate.RecordRelease)
 	w.backupRuns = newBackupRuns(w.shopWorld)
 	w.backUpForDeploy = w.backupRuns.leader().BackUpForDeploy
 	w.elect()
