@@ -19,7 +19,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 	"skep/model"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 )
 
 // storedLog is a controller that yields its messages and then its error, if it has one.

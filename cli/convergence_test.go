@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
 	"skep/store"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"
 )

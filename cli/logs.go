@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/timespan"

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/observe/describe"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/describe"
+	"skep/internal/service/logstream"
 	"skep/internal/sys/escape"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/describe"
 	"skep/internal/sys/escape"
-	"skep/internal/text/phrase"
 )
 
 // recoveryWait is how long a drain waits for a service that is down. A replacement may fail once on its new node, or
@@ -90,7 +90,7 @@ func (w *drainWatch) poll(ctx context.Context) (step, error) {
 		w.downSince = time.Now()
 	}
 	progress.reached = time.Since(w.downSince) >= recoveryWait && !isStarting
-	progress.text = "waiting for " + phrase.FirstFew(w.down) + " to start on another node"
+	progress.text = "waiting for " + describe.FirstFew(w.down) + " to start on another node"
 	return progress, nil
 }
 
@@ -138,5 +138,5 @@ func (w *drainWatch) failure() error {
 	name := nodeName(w.node)
 	return exitf(ExitFailed, "node %s is drained, but %s did not start on another node. "+
 		"'swarmctl cluster health' says why. To end the drain, run 'swarmctl node activate %s'",
-		name, phrase.FirstFew(w.down), escape.Argument(name))
+		name, describe.FirstFew(w.down), escape.Argument(name))
 }

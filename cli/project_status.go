@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/compose"

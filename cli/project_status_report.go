@@ -10,8 +10,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
-	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
+	"skep/internal/service/describe"
 	"skep/internal/sites/site"
 	"skep/model"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/stack/client"
 	"skep/model"
 )

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/converge"
+	"skep/internal/service/logstream"
 	"skep/internal/stack/deploy"
 	"skep/internal/sys/escape"
-	"skep/internal/workload/converge"
 )
 
 // failureBudget limits the time spent on explaining a failure: the task's node may be down.

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/sys/escape"
 )
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 )
 
 func (f *specFlags) placement() {

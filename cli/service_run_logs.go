@@ -13,7 +13,7 @@ import (
 	"github.com/docker/go-units"
 
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 )
 
 // recordOverhead is the most that the local log driver adds to a line.

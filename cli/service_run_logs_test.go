@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 )
 
 // twoReadings serves one log to a follower and another afterwards. Each letter is a message, and "!" a notice.

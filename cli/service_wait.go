@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api"
-	"skep/internal/workload/preview"
+	"skep/internal/service/preview"
 )
 
 // replaceSpec updates or rolls back s. It first prints the manager's warnings about that.

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/service/describe"
 	"skep/internal/stack/client"
 	"skep/internal/stack/remark"
-	"skep/internal/text/phrase"
 )
 
 // Omissions qualify a report of success with what was not compared, sent or restored. They are "" if there is no such thing.
@@ -45,28 +45,28 @@ func uncheckedCaveat(p *client.Planned) string {
 	case 1:
 		return "the tag of " + p.UncheckedTags[0] + " was not checked"
 	}
-	return "the tags of " + phrase.FirstFew(p.UncheckedTags) + " were not checked"
+	return "the tags of " + describe.FirstFew(p.UncheckedTags) + " were not checked"
 }
 
 func unbuiltCaveat(p *client.Planned) string {
 	if len(p.Unbuilt) == 0 {
 		return ""
 	}
-	return "the source of " + phrase.FirstFew(p.Unbuilt) + " was not built (a service that sets image needs --build)"
+	return "the source of " + describe.FirstFew(p.Unbuilt) + " was not built (a service that sets image needs --build)"
 }
 
 func uncomparedSourceCaveat(p *client.Planned) string {
 	if len(p.Unbuilt) == 0 {
 		return ""
 	}
-	return "the source of " + phrase.FirstFew(p.Unbuilt) + " is compared only with --build"
+	return "the source of " + describe.FirstFew(p.Unbuilt) + " is compared only with --build"
 }
 
 func unsentCaveat(p *client.Planned) string {
 	if len(p.Unsent) == 0 {
 		return ""
 	}
-	return "this machine's files in " + phrase.FirstFew(p.Unsent) + " are neither compared nor sent"
+	return "this machine's files in " + describe.FirstFew(p.Unsent) + " are neither compared nor sent"
 }
 
 func unselectedCaveat(p *client.Planned) string {
@@ -81,7 +81,7 @@ func unpinnedCaveat(revision *client.Revision, plan *skep.StackPlan) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return phrase.FirstFew(names) + " may still run the newer image, because the revision has only a tag and no digest"
+	return describe.FirstFew(names) + " may still run the newer image, because the revision has only a tag and no digest"
 }
 
 func keptSecretsCaveat(revision *client.Revision) string {
@@ -91,5 +91,5 @@ func keptSecretsCaveat(revision *client.Revision) string {
 	case 1:
 		return "the secret " + revision.KeptSecrets[0] + " keeps its new value"
 	}
-	return "the secrets " + phrase.FirstFew(revision.KeptSecrets) + " keep their new values"
+	return "the secrets " + describe.FirstFew(revision.KeptSecrets) + " keep their new values"
 }

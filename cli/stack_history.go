@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 )
 
 func newStackHistoryCommand(a *app) *cobra.Command {

@@ -17,7 +17,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/testing/testcluster"
 )
 

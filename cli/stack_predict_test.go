@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/testing/testcluster"
 	"skep/model"
 )

@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 )
 
 // removeInOrder removes each service once the tasks of those that depend on it have stopped, as a stop does.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/service/describe"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/text/phrase"
 	"skep/model"
 )
 
@@ -30,7 +30,7 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 
 // firstFew names the first items and counts the rest: "a, b, c and 12 more".
 func firstFew[T any](items []T, name func(T) string) string {
-	return phrase.FirstFew(namesOfItems(items, name))
+	return describe.FirstFew(namesOfItems(items, name))
 }
 
 // every names all items.

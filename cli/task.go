@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"
 )

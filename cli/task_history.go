@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 )
 
 // nameTasks gives tasks that lack it the name of their service. Releases before 0.3.0 stored it

@@ -16,13 +16,13 @@ import (
 	"skep/internal/docker/keptfiles"
 	"skep/internal/images/restoredimage"
 	"skep/internal/move"
+	"skep/internal/service/directstop"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/directstop"
 	"skep/store/loop"
 )
 

@@ -13,7 +13,8 @@ import (
 	"skep/internal/docker/reservednames"
 	"skep/internal/images/imageserver"
 	"skep/internal/images/outdated"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/converge"
+	"skep/internal/service/logstream"
 	"skep/internal/stack"
 	"skep/internal/stack/inspect"
 	"skep/internal/stack/leader"
@@ -21,7 +22,6 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/volumes/inventory"
-	"skep/internal/workload/converge"
 	"skep/store"
 )
 

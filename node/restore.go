@@ -24,11 +24,11 @@ import (
 	"skep/internal/images/restoredimage"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
+	"skep/internal/service/directstop"
 	"skep/internal/stack/leader"
 	"skep/internal/state/pair"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/directstop"
 	"skep/raft"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 
 	"skep/ca"
 	"skep/internal/access/rights"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 	"skep/model"
 )
 

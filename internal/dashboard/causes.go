@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 )
 
 // causes decides which causes a table shows. It leaves out those that are at the top of the page, and those that

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/observe/describe"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/describe"
+	"skep/internal/service/logstream"
 	"skep/internal/sys/escape"
 	"skep/model"
 	"skep/store"

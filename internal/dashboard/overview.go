@@ -11,8 +11,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
-	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
+	"skep/internal/service/describe"
 )
 
 const (

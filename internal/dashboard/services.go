@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/explain"
 	"skep/internal/jobs/schedule"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/model"
 )
 

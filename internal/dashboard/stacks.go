@@ -8,7 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/explain"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/volumes/claims"
 	"skep/store/revision"
 )

@@ -5,10 +5,10 @@ import (
 
 	"skep/api"
 	"skep/internal/observe/problem"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/version"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/keptfiles"
-	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"
 )

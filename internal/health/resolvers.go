@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/observe/describe"
 	"skep/internal/observe/problem"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/model"

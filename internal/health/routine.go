@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/internal/observe/problem"
+	"skep/internal/service/taskhistory"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 	"skep/model"
 	"skep/store"
 )

@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
 	"skep/internal/placement"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"

@@ -13,11 +13,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/placement"
+	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
+	"skep/internal/service/pin"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

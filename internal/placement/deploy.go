@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/fit"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/fit"
 	"skep/store"
 	"skep/store/collection"
 )

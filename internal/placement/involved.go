@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

@@ -17,8 +17,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
 	"skep/internal/docker/ingress"
+	"skep/internal/service/fit"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

@@ -12,9 +12,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/stopdelay"
 	"skep/internal/state"
 	"skep/internal/workload/silence"
-	"skep/internal/workload/stopdelay"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -10,10 +10,10 @@ import (
 	"skep/api"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
+	"skep/internal/service/completion"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
-	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
 )

@@ -9,9 +9,9 @@ import (
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/ingress"
 	"skep/internal/docker/logins"
+	"skep/internal/service/completion"
 	"skep/internal/state"
 	"skep/internal/volumes/mounts"
-	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
 )

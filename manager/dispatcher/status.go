@@ -14,9 +14,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/endedtasks"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/service/converge"
 	"skep/internal/sites/readiness"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/taskhistory"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 	"skep/model"
 )
 

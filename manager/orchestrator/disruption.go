@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

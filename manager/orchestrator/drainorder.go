@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/internal/placement"
+	"skep/internal/service/depends"
+	"skep/internal/service/stopdelay"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/depends"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/converge"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/completion"
 	"skep/internal/state"
-	"skep/internal/workload/completion"
 	"skep/model"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/completion"
 	"skep/internal/state"
 	"skep/internal/state/jobpb"
-	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -2,7 +2,7 @@ package orchestrator
 
 import (
 	"skep/api"
-	"skep/internal/workload/completion"
+	"skep/internal/service/completion"
 	"skep/model"
 )
 

@@ -2,8 +2,8 @@ package orchestrator
 
 import (
 	"skep/api"
+	"skep/internal/service/converge"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 )
 

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/service/taskhistory"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 	"skep/model"
 )
 

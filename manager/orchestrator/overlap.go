@@ -7,10 +7,10 @@ import (
 
 	"skep/api"
 	"skep/internal/placement"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

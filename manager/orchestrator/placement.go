@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/workload/fit"
-	"skep/internal/workload/pin"
+	"skep/internal/service/fit"
+	"skep/internal/service/pin"
 	"skep/model"
 	"skep/store"
 )

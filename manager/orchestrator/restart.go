@@ -2,8 +2,8 @@ package orchestrator
 
 import (
 	"skep/api"
+	"skep/internal/service/taskhistory"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 	"skep/model"
 )
 

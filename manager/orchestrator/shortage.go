@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

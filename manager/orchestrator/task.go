@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/directstop"
 	"skep/internal/state"
-	"skep/internal/workload/directstop"
 	"skep/model"
 	"skep/store"
 )

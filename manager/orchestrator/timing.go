@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/stopdelay"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
 	"skep/internal/sites/sitehold"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 )
 

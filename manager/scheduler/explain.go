@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

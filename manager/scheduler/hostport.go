@@ -6,8 +6,8 @@ import (
 	"regexp"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

@@ -2,9 +2,9 @@ package scheduler
 
 import (
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/internal/placement"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/fit"
 	"skep/model"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

@@ -9,11 +9,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

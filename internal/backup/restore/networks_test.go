@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/service/pin"
 	"skep/internal/state"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"skep/internal/access/rights"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 )
 
 var (

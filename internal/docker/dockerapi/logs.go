@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 )
 
 // logTimeFormat is RFC 3339 with a fixed width.

@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/convert"
-	"skep/internal/workload/preview"
+	"skep/internal/service/preview"
 	"skep/internal/workload/support"
 	"skep/model"
 )

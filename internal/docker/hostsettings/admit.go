@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

@@ -7,10 +7,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/firewall"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/dockerversion"
-	"skep/internal/text/phrase"
 	"skep/model"
 	"skep/store"
 )
@@ -135,4 +135,4 @@ func namesOf(nodes []*api.Node) string {
 	return someNames(names)
 }
 
-func someNames(names []string) string { return phrase.FirstFew(slices.Sorted(slices.Values(names))) }
+func someNames(names []string) string { return describe.FirstFew(slices.Sorted(slices.Values(names))) }

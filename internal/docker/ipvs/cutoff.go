@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/model"

@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/converge"
+	"skep/internal/service/describe"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"

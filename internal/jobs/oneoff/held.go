@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/tunnel"
-	"skep/internal/workload/fit"
 	"skep/internal/workload/inputshim"
 	"skep/model"
 	"skep/store"

@@ -5,10 +5,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

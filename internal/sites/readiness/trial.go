@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 )
 

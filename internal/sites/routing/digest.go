@@ -5,7 +5,7 @@ import (
 	"hash/fnv"
 	"time"
 
-	"skep/internal/workload/stopdelay"
+	"skep/internal/service/stopdelay"
 	"skep/store"
 )
 

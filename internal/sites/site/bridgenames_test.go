@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/state"
-	"skep/internal/workload/pin"
 	"skep/store"
 )
 

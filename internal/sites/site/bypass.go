@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/workload/stopdelay"
+	"skep/internal/service/stopdelay"
 	"skep/store"
 )
 

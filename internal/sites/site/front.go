@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/stopdelay"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 	"skep/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"skep/internal/workload/stopdelay"
+	"skep/internal/service/stopdelay"
 )
 
 // settings is a part of Traefik's configuration. Its keys are dotted and in lower case, as Traefik ignores their case.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/workload/stopdelay"
+	"skep/internal/service/stopdelay"
 	"skep/store"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )

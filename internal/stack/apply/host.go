@@ -12,12 +12,12 @@ import (
 	"skep/internal/access/rights"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/placement"
+	"skep/internal/service/pin"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

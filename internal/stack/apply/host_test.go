@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/pin"
 )
 
 // newHostFixture returns a swarm with one node, which is recorded to meet the needs of h.

@@ -8,12 +8,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/hostsettings"
+	"skep/internal/service/pin"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

@@ -3,10 +3,10 @@ package apply
 import (
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/completion"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/workload/completion"
 	"skep/model"
 	"skep/store"
 )

@@ -6,13 +6,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )

@@ -3,8 +3,8 @@ package apply
 import (
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )

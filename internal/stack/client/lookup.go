@@ -15,8 +15,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/registry"
-	"skep/internal/text/phrase"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
+	"skep/internal/service/describe"
 )
 
 // twoLookupsError is the error of a direct lookup, after the manager could not reach the registry.
@@ -175,7 +175,7 @@ func lookupFailures(lookups map[string]*imageLookup) (lines []string) {
 		images := imagesByCause[cause]
 		line := lookups[images[0]].err.Error()
 		if len(images) > 1 {
-			line += " (also " + phrase.FirstFew(images[1:]) + ")"
+			line += " (also " + describe.FirstFew(images[1:]) + ")"
 		}
 		lines = append(lines, line)
 	}

@@ -8,11 +8,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/service/describe"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/ship"
 	"skep/internal/state"
-	"skep/internal/text/phrase"
 	"skep/model"
 )
 
@@ -225,7 +225,7 @@ func pinnedNote(stack string, choices []imagechoice.Choice) string {
 	keys := keysOfChoices(stack, choices)
 	subject := "service " + keys[0] + " keeps the image that it runs; for a newer one"
 	if len(keys) > 1 {
-		subject = "services " + phrase.FirstFew(keys) + " keep the images that they run; for newer ones"
+		subject = "services " + describe.FirstFew(keys) + " keep the images that they run; for newer ones"
 	}
 	return subject + ", run 'swarmctl up --pull always --no-deps " + strings.Join(keys, " ") + "'"
 }
@@ -237,7 +237,7 @@ func localBuildNote(stack string, choices ...imagechoice.Choice) string {
 	if len(keys) == 1 {
 		return fmt.Sprintf(text, "service "+keys[0]+" runs", choices[0].Tag+" names", "its image")
 	}
-	return fmt.Sprintf(text, "services "+phrase.FirstFew(keys)+" run", "their tags name", "an image")
+	return fmt.Sprintf(text, "services "+describe.FirstFew(keys)+" run", "their tags name", "an image")
 }
 
 func keysOfChoices(stack string, choices []imagechoice.Choice) (keys []string) {
@@ -258,7 +258,7 @@ func (c *Client) NoteUnpinnedImages(p *Planned) {
 	}
 	if len(keys) > 0 {
 		c.Report.Note(fmt.Sprintf("the tasks of %s keep the image that they started with; after 'docker build -t' on the server, run 'swarmctl up --force-recreate %s'",
-			phrase.FirstFew(keys), strings.Join(keys, " ")))
+			describe.FirstFew(keys), strings.Join(keys, " ")))
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/stack/compose"
-	"skep/internal/workload/depends"
 )
 
 func nameOf(s compose.Service) string { return s.Spec.GetAnnotations().GetName() }

@@ -8,9 +8,9 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api/skep"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 )
 
 // This file finds the networks of a project on which something outside the swarm reaches its services.

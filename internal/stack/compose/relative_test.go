@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/pin"
+	"skep/internal/service/pin"
 )
 
 func TestSpellingsOfAProjectFromAnotherMachine(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
 )
 
 func TestUnattendedDeployEndsWithTheFailedTasksLines(t *testing.T) {

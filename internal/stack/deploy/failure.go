@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"skep/api/skep"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
 )
 
 // This file decides what the failure of a service means for its run.

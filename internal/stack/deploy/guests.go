@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
 )
 
 // A guest is a service that uses the network of another, its owner. The manual calls it a client. It restarts with its

@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 )
 
 // Under Compose, a service's name resolves as soon as its container has started. In a swarm it resolves only once

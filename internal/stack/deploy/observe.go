@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
 	"skep/model"
 )
 

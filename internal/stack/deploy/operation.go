@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 	"skep/model"
 )
 

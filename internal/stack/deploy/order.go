@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/service/converge"
+	"skep/internal/service/depends"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
-	"skep/internal/workload/depends"
 )
 
 // This file decides when a service may be written.

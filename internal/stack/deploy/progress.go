@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 )
 
 // maxProgressBytes limits the texts about all services, because a record must fit in a raft entry.

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 	"skep/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/workload/depends"
+	"skep/internal/service/depends"
 	"skep/model"
 )
 

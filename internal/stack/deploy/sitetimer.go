@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 )
 
 // follow takes a sighting, and returns when the verdict on the site is final.

@@ -7,10 +7,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/depends"
 	"skep/model"
 )
 

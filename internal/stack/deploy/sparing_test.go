@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 )
 
 // spareCase runs [Spare] on services that are each described by a name and some words:

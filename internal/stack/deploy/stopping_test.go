@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/sites/verdict"
-	"skep/internal/workload/depends"
 )
 
 func serving(name string) member {

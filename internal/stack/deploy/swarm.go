@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/workload/converge"
 )
 
 // Swarm is what a run observes and acts on. Its errors have a [skep/model.Kind].

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/registry"
-	"skep/internal/workload/pin"
+	"skep/internal/service/pin"
 )
 
 // A tag gets a new digest whenever any of its platforms is rebuilt. Under 'up', that restarts no service on the same image.

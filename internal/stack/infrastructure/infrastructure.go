@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/service/depends"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
-	"skep/internal/workload/stopdelay"
 	"skep/store"
 	"skep/store/collection"
 )

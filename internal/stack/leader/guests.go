@@ -9,10 +9,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/service/depends"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )

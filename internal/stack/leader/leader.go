@@ -12,10 +12,10 @@ import (
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/images/outdated"
+	"skep/internal/service/converge"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/sites/verdict"
-	"skep/internal/workload/converge"
 )
 
 // logWatch reads the log of a service that delays a deploy. A new leader begins again.

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/sites/readiness"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
@@ -16,7 +17,6 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )

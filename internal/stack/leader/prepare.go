@@ -9,6 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/placement"
+	"skep/internal/service/converge"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
@@ -17,7 +18,6 @@ import (
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/converge"
 	"skep/model"
 	"skep/store"
 )

@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -8,10 +8,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/service/depends"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
-	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )

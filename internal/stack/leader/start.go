@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/taskhistory"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 	"skep/model"
 	"skep/store"
 )

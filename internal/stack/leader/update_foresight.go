@@ -10,12 +10,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/service/depends"
 	"skep/internal/sites/site"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 	"skep/store"
 	"skep/store/revision"
 )

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/depends"
+	"skep/internal/service/depends"
 	"skep/model"
 	"skep/store"
 )

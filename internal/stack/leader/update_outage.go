@@ -7,11 +7,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )

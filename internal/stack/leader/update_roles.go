@@ -5,14 +5,14 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
+	"skep/internal/service/stopdelay"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/infrastructure"
 	"skep/internal/state"
-	"skep/internal/workload/depends"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )

@@ -8,11 +8,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/workload/depends"
 	"skep/model"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
 	"skep/internal/health/status"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/stack/leader"
 	"skep/internal/stack/object"
 	"skep/store"

@@ -6,11 +6,11 @@ import (
 	"skep/api"
 	"skep/internal/backup/coverage"
 	"skep/internal/health/status"
+	"skep/internal/service/depends"
+	"skep/internal/service/stopdelay"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/depends"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )

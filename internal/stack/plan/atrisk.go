@@ -7,11 +7,11 @@ import (
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
 	"skep/internal/images/thirdparty"
+	"skep/internal/service/depends"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/infrastructure"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/depends"
 )
 
 // ServicesAtRisk returns the services whose data must be backed up before the deploy, because a new image may convert the

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/service/depends"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
-	"skep/internal/workload/depends"
 )
 
 // dueRestarts returns the services that the prediction leaves running, but that must restart because of "restart: true" in

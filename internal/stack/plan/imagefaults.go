@@ -3,12 +3,12 @@ package plan
 import (
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/fit"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

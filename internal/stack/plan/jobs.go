@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/service/completion"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
@@ -13,7 +14,6 @@ import (
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/imagevolume"
-	"skep/internal/workload/completion"
 )
 
 // This file decides which completed jobs have to run again, such as a migration whose spec is the same in each release.

@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/unnamed"
-	"skep/internal/workload/pin"
 )
 
 // This file compares a project's sent files with the files that its services have written to the same folders. For

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 	"skep/internal/testing/testcluster"
 )
 

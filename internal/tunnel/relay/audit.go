@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

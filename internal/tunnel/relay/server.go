@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/model"
 	"skep/store"
 )

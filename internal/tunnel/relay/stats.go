@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/model"
 	"skep/store"
 )

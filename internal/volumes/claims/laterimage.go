@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

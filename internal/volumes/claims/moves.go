@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/state"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

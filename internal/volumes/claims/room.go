@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/fit"
 	"skep/internal/state/pair"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )

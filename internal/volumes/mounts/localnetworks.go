@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/service/pin"
 	"skep/internal/state"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 )

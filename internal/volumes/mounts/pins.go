@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/pin"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

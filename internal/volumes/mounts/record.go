@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/internal/workload/pin"
 )
 
 // Record is what a swarm has of a project, as one machine sees it. The zero value is a swarm on this machine that has

@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/directstop"
 	"skep/internal/state"
-	"skep/internal/workload/directstop"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/internal/access/redact"
 	"skep/internal/access/rights"
-	"skep/internal/observe/logstream"
+	"skep/internal/service/logstream"
 	"skep/model"
 	"skep/store"
 )

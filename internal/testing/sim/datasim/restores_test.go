@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/workload/pin"
+	"skep/internal/service/pin"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -15,12 +15,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/converge"
 	"skep/internal/stack"
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/testing/sim"
-	"skep/internal/workload/converge"
 	"skep/manager/controlapi"
 	"skep/model"
 	"skep/model/template"

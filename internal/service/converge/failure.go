@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/model"

@@ -2,10 +2,10 @@ package directstop
 
 import (
 	"skep/api"
+	"skep/internal/service/converge"
+	"skep/internal/service/stopdelay"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/converge"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/converge"
+	"skep/internal/service/converge"
 )
 
 func TestStablePeriodRunsDuringTheMonitorPeriod(t *testing.T) {

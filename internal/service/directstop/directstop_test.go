@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/service/directstop"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/directstop"
 	"skep/model"
 	"skep/store"
 )

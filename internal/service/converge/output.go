@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/observe/describe"
+	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"
 )

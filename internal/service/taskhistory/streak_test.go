@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/service/taskhistory"
 	"skep/internal/state"
-	"skep/internal/workload/taskhistory"
 )
 
 func TestCancelledTaskDoesNotEndAStreak(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/internal/access/featuregate"
+	"skep/internal/service/completion"
 	"skep/internal/state"
-	"skep/internal/workload/completion"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
 	"skep/manager/orchestrator"

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/workload/fit"
+	"skep/internal/service/fit"
 	"skep/model"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/service/stopdelay"
 	"skep/internal/state"
-	"skep/internal/workload/stopdelay"
 	"skep/model"
 )
 

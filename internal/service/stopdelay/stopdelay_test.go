@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/workload/stopdelay"
+	"skep/internal/service/stopdelay"
 	"skep/model"
 )
 

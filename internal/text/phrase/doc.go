@@ -1,2 +1,0 @@
-// Package phrase formats parts of messages.
-package phrase
