@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/engine/olderengine"
 	"skep/internal/state"
-	"skep/internal/workload/support"
 	"skep/model"
 )
 
@@ -57,7 +57,7 @@ func (d *draft) printWarnings(ctx context.Context) {
 	d.console.warn(d.warnings...)
 	d.console.warn(model.ServiceWarnings(d.spec)...)
 	d.console.warn(state.ScheduleWarnings(d.spec, time.Now())...)
-	d.console.warn(support.Warnings(ctx, d.control, d.spec.GetTask())...)
+	d.console.warn(olderengine.Warnings(ctx, d.control, d.spec.GetTask())...)
 }
 
 // pack stores the process in the spec, with references that make the manager deliver its

@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/tunnel"
+	"skep/internal/engine/nodelink"
 )
 
 const (
@@ -111,7 +111,7 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(interrupted))
 	defer cancel(nil)
 	detach := context.AfterFunc(interrupted, func() { cancel(nil) })
-	session, err := tunnel.Exec(ctx, client, &skep.ExecRequest{Task: selector, Command: command})
+	session, err := nodelink.Exec(ctx, client, &skep.ExecRequest{Task: selector, Command: command})
 	detach()
 	if err != nil {
 		return 0, err
@@ -147,7 +147,7 @@ type commandEnd struct {
 // connectStreams connects the standard streams to a session, and calls fail if the input cannot be read.
 // The caller must call restore, which takes the terminal out of raw mode.
 func (c *console) connectStreams(
-	session *tunnel.Session, stdin, tty bool, fail func(error),
+	session *nodelink.Session, stdin, tty bool, fail func(error),
 ) (_ <-chan commandEnd, restore func()) {
 	restore = func() {}
 	if in, ok := c.In.(*os.File); ok && stdin && tty {
@@ -179,7 +179,7 @@ func (c *console) requestTerminal() *skep.TerminalSize {
 	return c.terminalSize()
 }
 
-func (a *app) forwardSignal(session *tunnel.Session, received syscall.Signal) {
+func (a *app) forwardSignal(session *nodelink.Session, received syscall.Signal) {
 	in := &skep.TunnelInput{Input: &skep.TunnelInput_Signal{Signal: unix.SignalName(received)}}
 	if received == syscall.SIGWINCH {
 		in.Input = &skep.TunnelInput_Resize{Resize: a.terminalSize()}

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/engine/nodelink"
 	"skep/internal/sys/escape"
-	"skep/internal/tunnel"
 )
 
 func newServiceForwardCommand(a *app) *cobra.Command {
@@ -36,7 +36,7 @@ Each connection goes to a task that runs at that moment, so the forward survives
 				return err
 			}
 			check := &skep.ForwardRequest{Task: selector, Port: uint32(port), Check: true}
-			if _, err := tunnel.Forward(c.Context(), client, check); err != nil {
+			if _, err := nodelink.Forward(c.Context(), client, check); err != nil {
 				return err
 			}
 			listener, err := new(net.ListenConfig).Listen(c.Context(), "tcp", fmt.Sprintf("127.0.0.1:%d", local))
@@ -96,8 +96,8 @@ func forwardConnection(ctx context.Context, conn net.Conn, client skep.TunnelCli
 	defer feeder.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	keep := context.AfterFunc(ctx, func() { tunnel.Reset(conn) })
-	session, err := tunnel.Forward(ctx, client, r)
+	keep := context.AfterFunc(ctx, func() { nodelink.Reset(conn) })
+	session, err := nodelink.Forward(ctx, client, r)
 	if err != nil {
 		return err
 	}

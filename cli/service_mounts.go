@@ -11,7 +11,7 @@ import (
 	"github.com/docker/cli/opts"
 
 	"skep/api"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/model"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/engine/nodelink"
 	"skep/internal/jobs/oneoff"
 	"skep/internal/sys/escape"
-	"skep/internal/tunnel"
 	"skep/model"
 )
 
@@ -147,7 +147,7 @@ func (a *app) tryOneOff(ctx context.Context, name string, request *skep.CreateHe
 		return code, err
 	}
 	reason := status.Convert(err).Message()
-	if tunnel.Interactive(request.GetStreams()) {
+	if nodelink.Interactive(request.GetStreams()) {
 		return 0, fmt.Errorf("nothing was run, because -i and -t need swarmd to attach to the task: %s", reason)
 	}
 	if oneoff.Overrides(request) {

@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/tunnel"
+	"skep/internal/engine/nodelink"
 	"skep/model"
 )
 
@@ -42,11 +42,11 @@ func (o *oneOff) attach(ctx context.Context, streams *skep.TaskStreams) (int, er
 	}
 	selector := &skep.TaskSelector{ServiceId: o.job.GetServiceId(), Instance: task.GetId()}
 	request := &skep.AttachRequest{Task: selector, Streams: streams}
-	session, err := tunnel.Attach(sessionCtx, skep.NewJobStreamsClient(o.conn.grpc), request)
+	session, err := nodelink.Attach(sessionCtx, skep.NewJobStreamsClient(o.conn.grpc), request)
 	if err != nil {
 		return 0, err
 	}
-	o.attached, o.runsOn = true, !tunnel.Interactive(streams)
+	o.attached, o.runsOn = true, !nodelink.Interactive(streams)
 	if err := o.start(ctx, task); err != nil {
 		return 0, err
 	}

@@ -11,14 +11,14 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
+	"skep/internal/engine/nodelink/nodelinkserver"
 	"skep/internal/images/imageserver"
 	"skep/internal/stack/backupchoice"
-	"skep/internal/tunnel/relay"
 	"skep/store"
 	"skep/store/swarmds"
 )
 
-func (m *Manager) newBackups(links *relay.Links, images *imageserver.Server) *runs.Leader {
+func (m *Manager) newBackups(links *nodelinkserver.Links, images *imageserver.Server) *runs.Leader {
 	cache := filepath.Join(filepath.Dir(m.cfg.Dir), restic.CacheName)
 	return &runs.Leader{
 		Store: m.store, Ask: m.askAboutBackups(links), Now: m.cfg.Now, Log: m.cfg.Log, Images: images.Archive,
@@ -35,7 +35,7 @@ func (m *Manager) backupDamage() runs.DamageRecorder {
 	return runs.DamageRecorder{Store: m.store, Log: m.cfg.Log}
 }
 
-func (m *Manager) askAboutBackups(links *relay.Links) swarmds.Ask {
+func (m *Manager) askAboutBackups(links *nodelinkserver.Links) swarmds.Ask {
 	return m.backupDamage().Watching(runs.RecordingHolders(m.store, links.Ask))
 }
 
@@ -50,7 +50,7 @@ func (m *Manager) authorizeBackupCommand(ctx context.Context, s *store.Snapshot,
 	return nil
 }
 
-func (m *Manager) newRestorer(links *relay.Links) *restore.Restorer {
+func (m *Manager) newRestorer(links *nodelinkserver.Links) *restore.Restorer {
 	return &restore.Restorer{
 		Store: m.store, Ask: m.askAboutBackups(links), Audit: m.audit.Accessed,
 		CreateService: func(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {

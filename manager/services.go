@@ -21,6 +21,7 @@ import (
 	"skep/internal/docker/hostserver"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
+	"skep/internal/engine/nodelink/nodelinkserver"
 	"skep/internal/health"
 	"skep/internal/health/insight"
 	"skep/internal/health/netcheck"
@@ -37,7 +38,6 @@ import (
 	"skep/internal/stack/ownvolumes"
 	"skep/internal/stack/plan"
 	"skep/internal/takeover"
-	"skep/internal/tunnel/relay"
 	"skep/internal/volumes/inventory"
 	"skep/internal/workload/silence"
 	"skep/manager/allocator"
@@ -77,7 +77,7 @@ type services struct {
 	logs       *logbroker.Broker
 	logins     *logins.Server
 	notify     *notify.Server
-	links      *relay.Links
+	links      *nodelinkserver.Links
 	disks      *enginedisk.Server
 	network    *netcheck.Server
 	sites      *sitecheck.Server
@@ -106,7 +106,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		Store: m.store, Dial: m.cfg.Connect, Now: m.cfg.Now, Log: m.cfg.Log,
 		Health: func(ctx context.Context) *skep.ClusterHealthResponse { return m.services.insight.PeriodicHealth(ctx) },
 	})
-	links := relay.NewLinks(m.cfg.Identity.NodeID(), m.cfg.Addr, m.Leadership())
+	links := nodelinkserver.NewLinks(m.cfg.Identity.NodeID(), m.cfg.Addr, m.Leadership())
 	disks := &enginedisk.Server{
 		Store: m.store, ClusterID: cluster, Ask: links.Ask, Audit: m.audit.Session, Log: m.cfg.Log,
 	}
@@ -262,10 +262,10 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterNetworkChecksServer(r, s.network)
 	skep.RegisterSiteChecksServer(r, s.sites)
 	skep.RegisterHostNetworksServer(r, s.hosts)
-	tunnels := &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session, HoldOf: sitehold.Current}
+	tunnels := &nodelinkserver.Server{Store: m.store, Links: s.links, Audit: m.audit.Session, HoldOf: sitehold.Current}
 	skep.RegisterTunnelServer(r, tunnels)
-	skep.RegisterJobStreamsServer(r, relay.JobStreams{Server: tunnels})
-	skep.RegisterNodeImagesServer(r, relay.NodeImages{Store: m.store, Links: s.links})
+	skep.RegisterJobStreamsServer(r, nodelinkserver.JobStreams{Server: tunnels})
+	skep.RegisterNodeImagesServer(r, nodelinkserver.NodeImages{Store: m.store, Links: s.links})
 	oneOffs := &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID}
 	skep.RegisterOneOffServer(r, oneOffs)
 	skep.RegisterHeldJobsServer(r, oneoff.HeldJobs{Server: oneOffs})

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"skep/internal/backup/restic"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/mover"
-	"skep/internal/machine/taskcontainer"
 	"skep/internal/machine/worker"
 )
 

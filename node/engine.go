@@ -16,10 +16,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/loopback"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/enginestop"
 	"skep/internal/machine/hostnet"
-	"skep/internal/machine/localengine"
 	"skep/internal/machine/overlays"
 	"skep/internal/state/pair"
 )

@@ -3,21 +3,20 @@ package node
 import (
 	"log/slog"
 
-	"skep/internal/docker/taskfiles"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
+	"skep/internal/engine/taskfiles"
 	"skep/internal/machine/composehistory"
 	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/enginereport"
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
-	"skep/internal/machine/localengine"
 	"skep/internal/machine/loopbacktasks"
 	"skep/internal/machine/mountinspect"
 	"skep/internal/machine/mover"
-	"skep/internal/machine/taskcontainer"
 	"skep/internal/machine/volumecarry"
 )
 
@@ -37,7 +36,7 @@ type engineParts struct {
 }
 
 func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles.Dir, log *slog.Logger) *engineParts {
-	listings, kills := new(enginelisting.Cache), new(taskcontainer.MemoryKills)
+	listings, kills := new(localengine.Cache), new(taskcontainer.MemoryKills)
 	folders := &hostfolders.Keeper{EditMountPoints: dir.editMountPoints, EditTemporary: dir.editTemporaryFolders, Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, EditUses: dir.editImageUses, Log: log}
 	compose := &composehistory.Recorder{
@@ -64,7 +63,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 	}
 }
 
-// responderDisk implements responder.Disk.
+// responderDisk implements nodelinknode.Disk.
 type responderDisk struct {
 	*localdisk.Disk
 	*keepertags.Tagger

@@ -19,12 +19,12 @@ import (
 	"skep/client"
 	"skep/internal/docker/ipvs"
 	"skep/internal/docker/reservednames/reservednamesnode"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/images/layers"
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/ipv6relay"
-	"skep/internal/machine/localengine"
 	"skep/internal/machine/overlays"
-	"skep/internal/machine/responder"
 	"skep/internal/machine/taskguard"
 	"skep/internal/machine/wireguard"
 	"skep/internal/machine/worker"
@@ -78,7 +78,7 @@ type node struct {
 	certs    *certKeeper
 	pairing  *pairer
 	agent    *agent.Agent
-	tunnels  *responder.Responder
+	tunnels  *nodelinknode.Responder
 	backups  *worker.Worker
 	parts    *engineParts              // nil without Config.Engine
 	guard    *taskguard.Guard          // likewise

@@ -14,25 +14,25 @@ import (
 	"skep/agent/exec"
 	"skep/api/skep"
 	"skep/internal/docker/reservednames/reservednamesnode"
-	"skep/internal/docker/taskfiles"
+	"skep/internal/engine/nodelink"
+	"skep/internal/engine/nodelink/nodelinknode"
+	"skep/internal/engine/taskfiles"
 	"skep/internal/health/netprobe"
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/exchange"
 	"skep/internal/machine/hiddencontainers"
 	"skep/internal/machine/localsites"
-	"skep/internal/machine/responder"
 	"skep/internal/machine/taskguard"
 	"skep/internal/machine/writablelayer"
-	"skep/internal/tunnel"
 	"skep/model"
 )
 
 // newResponder returns the component that answers the managers' requests into this node's tasks.
-func (n *node) newResponder() *responder.Responder {
-	var disk responder.Disk
-	var probe responder.Prober
-	var move responder.Mover
-	var sites responder.Sites
+func (n *node) newResponder() *nodelinknode.Responder {
+	var disk nodelinknode.Disk
+	var probe nodelinknode.Prober
+	var move nodelinknode.Mover
+	var sites nodelinknode.Sites
 	var readCheck func(context.Context, string) (*skep.NodeCheck, error)
 	var findWrites func(context.Context, *skep.NodeFindWrites) (*skep.NodeWrites, error)
 	var host func(context.Context, *skep.NodeHostRequest) (*skep.NodeHostReply, error)
@@ -57,7 +57,7 @@ func (n *node) newResponder() *responder.Responder {
 		findWrites = n.parts.tasks.FindWrites
 		sites = &localsites.Checker{Engine: n.engine}
 	}
-	return responder.New(responder.Config{
+	return nodelinknode.New(nodelinknode.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Probe: probe, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
 		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal, FindWrites: findWrites, ReadImage: readImage,
@@ -66,12 +66,12 @@ func (n *node) newResponder() *responder.Responder {
 				return n.socket.dial()
 			}
 			// The usual buffer is for small messages, and would cut each chunk into many writes.
-			return n.conn.dialWith(invitation.GetManagerAddr(), grpc.WithWriteBufferSize(2*tunnel.MaxChunk))
+			return n.conn.dialWith(invitation.GetManagerAddr(), grpc.WithWriteBufferSize(2*nodelink.MaxChunk))
 		},
 	})
 }
 
-// probeNetwork is the [responder.Prober] of a node with an engine.
+// probeNetwork is the [nodelinknode.Prober] of a node with an engine.
 func (n *node) probeNetwork(ctx context.Context, first *skep.NodeProbe, next <-chan *skep.NodeProbe, reply func(*skep.NodeProbed) error) error {
 	return netprobe.Serve(ctx, enginelink.Gossip{Engine: n.engine}, first, next, reply)
 }
@@ -101,9 +101,9 @@ func (n *node) runResponder(ctx context.Context) {
 }
 
 // findHeldTask is like findTask for a one-off task that has not started.
-func (n *node) findHeldTask(ctx context.Context, id string) (tunnel.HeldTask, error) {
+func (n *node) findHeldTask(ctx context.Context, id string) (nodelink.HeldTask, error) {
 	controller := n.agent.Controller(id)
-	task, supported := controller.(tunnel.HeldTask)
+	task, supported := controller.(nodelink.HeldTask)
 	switch {
 	case supported:
 		return task, nil
@@ -116,9 +116,9 @@ func (n *node) findHeldTask(ctx context.Context, id string) (tunnel.HeldTask, er
 }
 
 // findTask returns a task of the agent, or else of the paired engine.
-func (n *node) findTask(ctx context.Context, id string) (tunnel.Task, error) {
+func (n *node) findTask(ctx context.Context, id string) (nodelink.Task, error) {
 	controller := n.agent.Controller(id)
-	task, supported := controller.(tunnel.Task)
+	task, supported := controller.(nodelink.Task)
 	switch {
 	case supported:
 		return task, nil

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/enginestop"
-	"skep/internal/machine/localengine"
 )
 
 func stopContainersCommand() *cobra.Command {

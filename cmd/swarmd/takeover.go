@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/sys/escape"
 	"skep/internal/takeover"
 )

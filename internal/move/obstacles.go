@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/engine/olderengine"
 	"skep/internal/placement"
 	"skep/internal/service/depends"
 	"skep/internal/state"
@@ -16,7 +17,6 @@ import (
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/mounts"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -179,7 +179,7 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 			obstacles = append(obstacles, fmt.Sprintf("the image of service %s does not run on node %s, which is %s/%s: "+
 				"if it is built, list the platforms of both nodes in build.platforms, and run 'swarmctl up'",
 				store.NameOf(svc), host, platform.GetOs(), model.Architecture(platform.GetArchitecture())))
-		case support.IgnoresSubpath(n, spec) && !support.IgnoresSubpath(source, spec):
+		case olderengine.IgnoresSubpath(n, spec) && !olderengine.IgnoresSubpath(source, spec):
 			obstacles = append(obstacles, fmt.Sprintf("service %s would get a whole volume in place of its subpath, because node %s "+
 				"has a Docker before version 26.1: upgrade Docker there, or choose another node", store.NameOf(svc), host))
 		case pair.LacksImage(n, spec.GetContainer().GetImage()):

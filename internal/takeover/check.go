@@ -11,8 +11,8 @@ import (
 	"github.com/moby/moby/client/pkg/versions"
 
 	"skep/api"
-	"skep/internal/docker/enginesafe"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/enginesafe"
+	"skep/internal/engine/localengine"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"

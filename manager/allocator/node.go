@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/docker/enginesafe"
+	"skep/internal/engine/enginesafe"
 	"skep/model"
 )
 

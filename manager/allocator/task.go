@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/docker/enginesafe"
+	"skep/internal/engine/enginesafe"
 	"skep/model"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
-	"skep/internal/docker/enginesafe"
+	"skep/internal/engine/enginesafe"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc"

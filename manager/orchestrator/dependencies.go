@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/docker/enginesafe"
+	"skep/internal/engine/enginesafe"
 	"skep/model"
 )
 

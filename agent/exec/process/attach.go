@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/engine/inputshim"
+	"skep/internal/engine/nodelink"
 	"skep/internal/state"
-	"skep/internal/tunnel"
-	"skep/internal/workload/inputshim"
 	"skep/model"
 )
 
-var _ tunnel.HeldTask = (*controller)(nil)
+var _ nodelink.HeldTask = (*controller)(nil)
 
 // attachment is a session's side of the streams of a one-off task.
 type attachment struct {
@@ -32,17 +32,17 @@ type attachment struct {
 	launched chan struct{}
 }
 
-// Attach implements tunnel.HeldTask.
-func (c *controller) Attach(_ context.Context, want *skep.TaskStreams) (tunnel.Process, error) {
+// Attach implements nodelink.HeldTask.
+func (c *controller) Attach(_ context.Context, want *skep.TaskStreams) (nodelink.Process, error) {
 	if !c.held() {
 		return nil, model.Errorf(model.NotFound, "the task is not that of a held job")
 	}
 	if i, err := c.executor.find(c.id()); err != nil || i != nil {
-		return nil, errors.Join(err, tunnel.ErrNotHeld)
+		return nil, errors.Join(err, nodelink.ErrNotHeld)
 	}
 	a := &attachment{
 		controller: c, launched: make(chan struct{}),
-		config: shimStreams{Attached: true, Terminal: want.GetTerminal() != nil, Input: tunnel.NeedsInputShim(want)},
+		config: shimStreams{Attached: true, Terminal: want.GetTerminal() != nil, Input: nodelink.NeedsInputShim(want)},
 	}
 	var err error
 	a.theirs, err = a.open(want.GetStdin(), want.GetTerminal())

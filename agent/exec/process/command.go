@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/engine/nodelink"
 	"skep/internal/sys/oomscore"
-	"skep/internal/tunnel"
 	"skep/model"
 )
 
@@ -32,8 +32,8 @@ type command struct {
 	helpers sync.WaitGroup
 }
 
-// Exec implements tunnel.Task. The command is killed when the task exits.
-func (c *controller) Exec(ctx context.Context, request *skep.ExecCommand) (tunnel.Process, error) {
+// Exec implements nodelink.Task. The command is killed when the task exits.
+func (c *controller) Exec(ctx context.Context, request *skep.ExecCommand) (nodelink.Process, error) {
 	i, held, err := c.running()
 	if err != nil {
 		return nil, err

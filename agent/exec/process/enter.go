@@ -9,11 +9,11 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"skep/internal/tunnel"
+	"skep/internal/engine/nodelink"
 	"skep/model"
 )
 
-var _ tunnel.Task = (*controller)(nil)
+var _ nodelink.Task = (*controller)(nil)
 
 // running returns the task's instance and resources, or an error unless its process runs.
 func (c *controller) running() (*instance, allocation, error) {
@@ -29,7 +29,7 @@ func (c *controller) running() (*instance, allocation, error) {
 	return i, held, err
 }
 
-// Dial implements tunnel.Task. A published target port stands for the host port that it was given.
+// Dial implements nodelink.Task. A published target port stands for the host port that it was given.
 func (c *controller) Dial(ctx context.Context, port uint32) (net.Conn, error) {
 	_, held, err := c.running()
 	if err != nil {
@@ -43,18 +43,18 @@ func (c *controller) Dial(ctx context.Context, port uint32) (net.Conn, error) {
 	return conn, nil
 }
 
-// Usage implements tunnel.Task. It adds up the descendants of the shim, because only a task with
+// Usage implements nodelink.Task. It adds up the descendants of the shim, because only a task with
 // limits has a cgroup.
-func (c *controller) Usage(context.Context) (tunnel.Usage, error) {
+func (c *controller) Usage(context.Context) (nodelink.Usage, error) {
 	i, _, err := c.running()
 	if err != nil {
-		return tunnel.Usage{}, err
+		return nodelink.Usage{}, err
 	}
 	all, err := procfs.AllProcs()
 	if err != nil {
-		return tunnel.Usage{}, err
+		return nodelink.Usage{}, err
 	}
-	usage, children := tunnel.Usage{At: time.Now()}, map[int][]procfs.ProcStat{}
+	usage, children := nodelink.Usage{At: time.Now()}, map[int][]procfs.ProcStat{}
 	for _, p := range all {
 		if s, err := p.Stat(); err == nil {
 			children[s.PPID] = append(children[s.PPID], s)

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skep/internal/engine/inputshim"
 	"skep/internal/sys/oomscore"
-	"skep/internal/workload/inputshim"
 )
 
 // shimName is the shim's argv[0] and its name in ps.

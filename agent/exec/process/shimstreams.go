@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skep/internal/workload/inputshim"
+	"skep/internal/engine/inputshim"
 )
 
 // openStreams returns the descriptors of the task's standard streams, which the caller must close.

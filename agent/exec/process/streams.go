@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/tunnel"
+	"skep/internal/engine/nodelink"
 )
 
 // maxPipeSize is the most that an unprivileged process can leave in a pipe.
@@ -98,7 +98,7 @@ func (s *streams) copyOutputs(stdout, stderr io.Writer) error {
 // copyOutput copies a stream to its end. After the read deadline it copies only what is buffered,
 // which includes all that the command itself wrote.
 func copyOutput(w io.Writer, output *os.File) error {
-	buffer := make([]byte, tunnel.MaxChunk)
+	buffer := make([]byte, nodelink.MaxChunk)
 	for late := 0; late < maxPipeSize; {
 		n, err := output.Read(buffer)
 		if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client/pkg/versions"
 
-	"skep/internal/docker/engineclient"
+	"skep/internal/engine/engineclient"
 )
 
 // engineTimeout limits how long a hung engine delays a response that merges both sources.

@@ -17,7 +17,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"skep/internal/access/rights"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 )
 
 type event = verbatim[events.Message]

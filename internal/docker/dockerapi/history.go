@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/internal/sys/backoff"
 )
 

@@ -15,7 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/model"
 )
 

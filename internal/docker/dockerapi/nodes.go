@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skep/api"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 )
 
 func (h *Handler) findNode(ctx context.Context, ref string) (*api.Node, error) {

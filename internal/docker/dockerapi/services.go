@@ -12,9 +12,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skep/api"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
+	"skep/internal/engine/olderengine"
 	"skep/internal/service/preview"
-	"skep/internal/workload/support"
 	"skep/model"
 )
 
@@ -160,7 +160,7 @@ func (h *Handler) updateService(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) serviceWarnings(ctx context.Context, spec *api.ServiceSpec) []string {
-	return append(model.ServiceWarnings(spec), support.Warnings(ctx, h.control, spec.GetTask())...)
+	return append(model.ServiceWarnings(spec), olderengine.Warnings(ctx, h.control, spec.GetTask())...)
 }
 
 func (h *Handler) removeService(_ http.ResponseWriter, r *http.Request) error {

@@ -14,7 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/access/rights"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 )
 
 func (h *Handler) cluster(ctx context.Context) (*api.Cluster, error) {

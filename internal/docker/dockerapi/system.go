@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/internal/sys/version"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 )
 
 // Every task carries a copy of its service's spec and of each of its networks. These copies are

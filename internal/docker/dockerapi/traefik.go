@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/internal/sites/routing"
 	"skep/internal/sites/site"
 	"skep/store"

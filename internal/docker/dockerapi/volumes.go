@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 )
 
 // hasClusterVolumes reports whether the request's API version includes cluster volumes.

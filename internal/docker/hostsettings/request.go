@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/taskfiles"
+	"skep/internal/engine/taskfiles"
 	"skep/internal/state"
 	"skep/internal/volumes/copies"
 	"skep/model"

@@ -5,5 +5,5 @@
 // end and [Loop] removes the job an hour later.
 //
 // A job of [HeldJobs] has [state.HeldLabel], so the orchestrator keeps its task READY: prepared, but not
-// started. The caller attaches to its streams through package tunnel, and then has the label removed.
+// started. The caller attaches to its streams through package nodelink, and then has the label removed.
 package oneoff

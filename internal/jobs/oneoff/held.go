@@ -8,11 +8,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/engine/inputshim"
+	"skep/internal/engine/nodelink"
 	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/tunnel"
-	"skep/internal/workload/inputshim"
 	"skep/model"
 	"skep/store"
 )
@@ -31,7 +31,7 @@ func (h HeldJobs) CreateHeldJob(ctx context.Context, r *skep.CreateHeldJobReques
 			return err
 		}
 		hold(job, r.GetStreams())
-		return placeForAttach(s, job.GetTask(), tunnel.Interactive(r.GetStreams()) || Overrides(r))
+		return placeForAttach(s, job.GetTask(), nodelink.Interactive(r.GetStreams()) || Overrides(r))
 	})
 }
 
@@ -64,7 +64,7 @@ func hold(job *api.ServiceSpec, streams *skep.TaskStreams) {
 	c.Labels[state.HeldLabel] = "true"
 	c.OpenStdin, c.Tty = streams.GetStdin(), streams.GetTerminal() != nil
 	job.Task.LogDriver.Options["mode"] = "non-blocking" // a slow log would hold up the attached streams
-	if tunnel.NeedsInputShim(streams) {
+	if nodelink.NeedsInputShim(streams) {
 		c.Command = inputshim.Wrap(c.GetCommand())
 		c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_VOLUME, Target: inputshim.Dir})
 	}
@@ -83,7 +83,7 @@ func placeForAttach(s *store.Snapshot, task *api.TaskSpec, mustAttach bool) erro
 			continue
 		}
 		m := pair.MachineOf(s.Nodes.Get, n)
-		if err := tunnel.CheckAttach(m, task); err != nil {
+		if err := nodelink.CheckAttach(m, task); err != nil {
 			unable, refusal = append(unable, m.Engine.GetId()), fmt.Errorf("node %s: %w", state.NodeName(m.Engine), err)
 		} else {
 			able = true

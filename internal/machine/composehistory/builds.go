@@ -14,8 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
 )
@@ -43,7 +42,7 @@ func (b Build) reported() *skep.ComposeBuild {
 }
 
 // readBuilds fills in the builds that are not known yet, and the images of the running tasks. It must precede readImages.
-func (r *Recorder) readBuilds(ctx context.Context, predecessors []Predecessor, l *enginelisting.Listing) {
+func (r *Recorder) readBuilds(ctx context.Context, predecessors []Predecessor, l *localengine.Listing) {
 	ctx, cancel := context.WithTimeout(ctx, localengine.DetailTimeout)
 	defer cancel()
 	latest := latestContainers(l.OfCompose)

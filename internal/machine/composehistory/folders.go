@@ -17,8 +17,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 	"skep/internal/volumes/mounts"
 )
 

@@ -12,9 +12,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 	"skep/internal/volumes/claims/hostname"
 	"skep/model/swarmname"
 )
@@ -34,7 +33,7 @@ type Name struct {
 type Names map[string]Name
 
 // Names returns the host names that the first tasks of a project adopt.
-func (r *Recorder) Names(ctx context.Context, l *enginelisting.Listing) (reported []*skep.ReplicaName) {
+func (r *Recorder) Names(ctx context.Context, l *localengine.Listing) (reported []*skep.ReplicaName) {
 	err := r.EditNames(func(names Names) bool {
 		before := maps.Clone(names)
 		names.update(l)
@@ -81,7 +80,7 @@ func (r *Recorder) ReadHostNames(ctx context.Context, containers []container.Sum
 	return names
 }
 
-func (names Names) update(l *enginelisting.Listing) {
+func (names Names) update(l *localengine.Listing) {
 	for _, c := range l.OfCompose {
 		service := swarmname.OfService(c.Labels[localengine.ComposeProjectLabel], c.Labels[localengine.ComposeServiceLabel])
 		replica := service + "." + c.Labels[localengine.ComposeNumberLabel]

@@ -7,8 +7,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 func TestComposeNameIsReportedUntilATaskSucceedsItsContainer(t *testing.T) {
@@ -28,17 +27,17 @@ func TestComposeNameIsReportedUntilATaskSucceedsItsContainer(t *testing.T) {
 	recorder := &Recorder{EditNames: func(edit func(Names) bool) error { edit(stored); return nil }}
 	for _, step := range []struct {
 		name string
-		enginelisting.Listing
+		localengine.Listing
 		want string
 	}{
-		{"compose up", enginelisting.Listing{OfCompose: ofCompose("a", 1)}, "shop_db.1 aaaaaaaaaaaa"},
-		{"the engine tells the name", enginelisting.Listing{OfCompose: ofCompose("a", 1), HostNames: inherited}, "shop_db.1 first"},
-		{"the engine is busy", enginelisting.Listing{OfCompose: ofCompose("a", 1)}, "shop_db.1 first"},
-		{"compose run", enginelisting.Listing{OfCompose: oneOff}, "shop_db.1 first"},
-		{"compose down", enginelisting.Listing{}, "shop_db.1 first"},
-		{"a task runs", enginelisting.Listing{Running: task}, ""},
-		{"the container is still there", enginelisting.Listing{OfCompose: ofCompose("a", 1)}, ""},
-		{"back under Compose", enginelisting.Listing{OfCompose: ofCompose("b", 2)}, "shop_db.1 bbbbbbbbbbbb"},
+		{"compose up", localengine.Listing{OfCompose: ofCompose("a", 1)}, "shop_db.1 aaaaaaaaaaaa"},
+		{"the engine tells the name", localengine.Listing{OfCompose: ofCompose("a", 1), HostNames: inherited}, "shop_db.1 first"},
+		{"the engine is busy", localengine.Listing{OfCompose: ofCompose("a", 1)}, "shop_db.1 first"},
+		{"compose run", localengine.Listing{OfCompose: oneOff}, "shop_db.1 first"},
+		{"compose down", localengine.Listing{}, "shop_db.1 first"},
+		{"a task runs", localengine.Listing{Running: task}, ""},
+		{"the container is still there", localengine.Listing{OfCompose: ofCompose("a", 1)}, ""},
+		{"back under Compose", localengine.Listing{OfCompose: ofCompose("b", 2)}, "shop_db.1 bbbbbbbbbbbb"},
 	} {
 		got := ""
 		for _, n := range recorder.Names(t.Context(), &step.Listing) {

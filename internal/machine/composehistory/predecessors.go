@@ -14,9 +14,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 )
 
 const (
@@ -60,7 +59,7 @@ func (p Predecessor) reported() *skep.ComposePredecessor {
 }
 
 // Predecessors brings the remembered containers up to date, and returns them.
-func (r *Recorder) Predecessors(ctx context.Context, l *enginelisting.Listing, superseded []string) (reported []*skep.ComposePredecessor) {
+func (r *Recorder) Predecessors(ctx context.Context, l *localengine.Listing, superseded []string) (reported []*skep.ComposePredecessor) {
 	r.editingPredecessors.Lock() // a concurrent report must not store a list that lacks what the leader has said
 	defer r.editingPredecessors.Unlock()
 	var stored []Predecessor

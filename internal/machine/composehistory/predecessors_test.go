@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 func TestPredecessorOutlastsItsContainer(t *testing.T) {

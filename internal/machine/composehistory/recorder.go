@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/volumesearch"
 )
 

@@ -5,8 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // interval is the shortest time between two examinations.
@@ -36,12 +35,12 @@ type Checker struct {
 	version  string
 	verdicts map[localengine.Assumption]verdict
 	// examined is the listing of the last examination.
-	examined   *enginelisting.Listing
+	examined   *localengine.Listing
 	examinedAt time.Time
 }
 
 // Examine records in e.Assumptions what the listing of a paired engine shows, if an examination is due.
-func (c *Checker) Examine(ctx context.Context, e *localengine.Engine, l *enginelisting.Listing) {
+func (c *Checker) Examine(ctx context.Context, e *localengine.Engine, l *localengine.Listing) {
 	if !c.busy.TryLock() {
 		return
 	}

@@ -15,9 +15,8 @@ import (
 
 	"skep/agent"
 	"skep/api"
-	"skep/internal/machine/enginelisting"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/enginestop"
-	"skep/internal/machine/localengine"
 )
 
 func must(t *testing.T, err error) {
@@ -34,7 +33,7 @@ func TestOnlyALastingFailureIsReported(t *testing.T) {
 		engine := new(localengine.Engine)
 		examine := func(version, mountpoint string, wantReported bool) {
 			t.Helper()
-			c.Examine(t.Context(), engine, &enginelisting.Listing{
+			c.Examine(t.Context(), engine, &localengine.Listing{
 				Info:    system.Info{ServerVersion: version},
 				Volumes: []volume.Volume{{Name: "v", Driver: "local", Mountpoint: mountpoint}},
 			})
@@ -82,15 +81,15 @@ func TestVerdicts(t *testing.T) {
 	healthy := func(status string) container.Summary {
 		return container.Summary{State: container.StateRunning, Status: status, Health: &container.HealthSummary{Status: container.Healthy}}
 	}
-	listing := func(dir string, running ...container.Summary) *enginelisting.Listing {
-		return &enginelisting.Listing{Info: system.Info{DockerRootDir: dir}, Running: slices.Clone(running)}
+	listing := func(dir string, running ...container.Summary) *localengine.Listing {
+		return &localengine.Listing{Info: system.Info{DockerRootDir: dir}, Running: slices.Clone(running)}
 	}
-	store := func(driver string, status ...[2]string) *enginelisting.Listing {
-		return &enginelisting.Listing{Info: system.Info{Driver: driver, DriverStatus: status}}
+	store := func(driver string, status ...[2]string) *localengine.Listing {
+		return &localengine.Listing{Info: system.Info{Driver: driver, DriverStatus: status}}
 	}
 	for name, c := range map[string]struct {
 		examine examination
-		listing *enginelisting.Listing
+		listing *localengine.Listing
 		want    verdict
 	}{
 		"a known membership":         {membershipFile, listing(known), holds},

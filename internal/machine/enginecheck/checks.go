@@ -14,14 +14,13 @@ import (
 
 	"skep/agent"
 	"skep/api"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/enginelink"
-	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/enginestop"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
 )
 
-type examination func(context.Context, *localengine.Engine, *enginelisting.Listing) verdict
+type examination func(context.Context, *localengine.Engine, *localengine.Listing) verdict
 
 type check struct {
 	assumption localengine.Assumption
@@ -58,7 +57,7 @@ func checks() []check {
 
 // verdictOnFile judges the result of reading a file in the engine's data directory. A swarmd that is not root may not
 // read there, which is a documented limit.
-func verdictOnFile(l *enginelisting.Listing, err error) verdict {
+func verdictOnFile(l *localengine.Listing, err error) verdict {
 	if err == nil {
 		return holds
 	}
@@ -68,11 +67,11 @@ func verdictOnFile(l *enginelisting.Listing, err error) verdict {
 	return fails
 }
 
-func membershipFile(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func membershipFile(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	return verdictOnFile(l, enginelink.CheckMembershipFile(l.Info))
 }
 
-func certificates(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func certificates(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	return verdictOnFile(l, enginestop.CheckCertificates(l.Info.DockerRootDir))
 }
 
@@ -94,7 +93,7 @@ func readTasks(dataDir string) (records map[string]agent.Record, _ error) {
 	return records, err
 }
 
-func taskDatabase(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func taskDatabase(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	if !slices.ContainsFunc(l.Running, isTask) {
 		return undecided
 	}
@@ -115,7 +114,7 @@ func taskDatabase(_ context.Context, _ *localengine.Engine, l *enginelisting.Lis
 }
 
 // taskNames compares the engine's own records with what swarmd concludes from the names and labels of containers.
-func taskNames(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func taskNames(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	if slices.ContainsFunc(l.Running, isTask) {
 		return holds
 	}
@@ -133,7 +132,7 @@ func taskNames(_ context.Context, _ *localengine.Engine, l *enginelisting.Listin
 	return undecided
 }
 
-func processes(ctx context.Context, e *localengine.Engine, l *enginelisting.Listing) verdict {
+func processes(ctx context.Context, e *localengine.Engine, l *localengine.Listing) verdict {
 	if os.Geteuid() != 0 {
 		return undecided // /proc may hide the processes of others
 	}
@@ -163,7 +162,7 @@ func processes(ctx context.Context, e *localengine.Engine, l *enginelisting.List
 }
 
 // healthStatus compares the text that swarmd reads with the field that engines have since API 1.52.
-func healthStatus(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func healthStatus(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	for _, c := range l.Running {
 		if c.State == container.StateRunning && c.Health != nil && c.Health.Status == container.Healthy {
 			return verdictOf(strings.HasSuffix(c.Status, "(healthy)"))
@@ -172,12 +171,12 @@ func healthStatus(_ context.Context, _ *localengine.Engine, l *enginelisting.Lis
 	return undecided
 }
 
-func imageStore(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func imageStore(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	const defaultSnapshotter = "overlayfs" // no driver of the classic store has this name
 	return verdictOf(l.Info.Driver != defaultSnapshotter || localengine.UsesContainerdStore(l.Info))
 }
 
-func volumeLayout(_ context.Context, _ *localengine.Engine, l *enginelisting.Listing) verdict {
+func volumeLayout(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
 	for _, v := range l.Volumes {
 		if v.Driver == "local" {
 			return verdictOf(strings.HasSuffix(v.Mountpoint, "/"+filepath.Join(v.Name, "_data")))

@@ -10,14 +10,13 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/olderengine/olderenginenode"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/composehistory"
-	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/olderagent"
-	"skep/internal/machine/taskcontainer"
 	"skep/internal/state"
 	"skep/internal/sys/backoff"
 )
@@ -25,7 +24,7 @@ import (
 // Follower passes an engine's events on. All fields are required.
 type Follower struct {
 	Engine   *localengine.Engine
-	Listings *enginelisting.Cache
+	Listings *localengine.Cache
 	Kills    *taskcontainer.MemoryKills
 	Disk     *localdisk.Disk
 	Tags     *keepertags.Tagger
@@ -64,7 +63,7 @@ func (f *Follower) followEvents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.logFailure(ctx, olderagent.CatchUp(ctx, f.Engine))
+	f.logFailure(ctx, olderenginenode.CatchUp(ctx, f.Engine))
 	f.Tags.Outdate()
 	f.Listings.Follow(true)
 	defer f.Listings.Follow(false)
@@ -80,7 +79,7 @@ func (f *Follower) followEvents(ctx context.Context) error {
 				f.Tags.Outdate()
 			}
 			if isNew := event.TimeNano >= began.UnixNano(); isNew {
-				f.logFailure(ctx, olderagent.Follow(ctx, f.Engine, event))
+				f.logFailure(ctx, olderenginenode.Follow(ctx, f.Engine, event))
 				f.Disk.RecordImage(ctx, event, containerdStore)
 				f.Images.RecordStart(ctx, event, containerdStore)
 			}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // Gossip implements netprobe.Engine.

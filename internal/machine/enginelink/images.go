@@ -5,7 +5,7 @@ import (
 	"context"
 	"log/slog"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // imageProblems says why the engine cannot pull shipped images. That is no problem of the engine, because many swarms

@@ -16,8 +16,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/loopback"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostnet"
-	"skep/internal/machine/localengine"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/backoff"

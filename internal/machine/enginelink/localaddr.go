@@ -14,7 +14,7 @@ import (
 
 	"github.com/moby/moby/api/types/system"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // An engine that has joined a swarm looks up its route to a manager at each start, to find its local address. Without a

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/state/pair"
 )
 

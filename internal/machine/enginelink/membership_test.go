@@ -8,8 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/enginelink"
-	"skep/internal/machine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // readdressTimeout includes the grace periods of the containers.

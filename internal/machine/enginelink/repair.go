@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // An engine that is in no swarm registers the DNS names and aliases of a container again when that is renamed.

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 func TestUnhealthyServices(t *testing.T) {

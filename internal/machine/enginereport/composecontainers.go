@@ -7,9 +7,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 	"skep/model/swarmname"
 )
 
@@ -34,7 +33,7 @@ func describeComposeContainers(containers []container.Summary) (running, stopped
 
 // composeDuplicates returns the running containers of Compose services of which the engine also runs a task. Only the node
 // can tell that both run at the same time: to the leader, a report from before "docker compose down" looks the same.
-func composeDuplicates(l *enginelisting.Listing) (duplicates []*skep.ComposeContainer) {
+func composeDuplicates(l *localengine.Listing) (duplicates []*skep.ComposeContainer) {
 	hasTask := map[string]bool{} // by the name of the service
 	for _, c := range l.Running {
 		if localengine.IsTask(c.Labels, c.Names...) {

@@ -8,8 +8,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 func TestComposeContainersByState(t *testing.T) {
@@ -23,7 +22,7 @@ func TestComposeContainersByState(t *testing.T) {
 	leftover := of("leftover", "db", container.StateExited, data)
 	oneOff.Labels[localengine.ComposeOneOffLabel], leftover.Labels[localengine.ComposeOneOffLabel] = "True", "True"
 	task.Labels[localengine.TaskIDLabel], task.Labels[localengine.ServiceNameLabel] = "t1", "shop_web"
-	l := &enginelisting.Listing{Running: []container.Summary{task}, OfCompose: []container.Summary{
+	l := &localengine.Listing{Running: []container.Summary{task}, OfCompose: []container.Summary{
 		of("running", "db", container.StateRunning, data), of("paused", "db", container.StatePaused, data),
 		of("exited", "db", container.StateExited, data), of("created", "db", container.StateCreated, data),
 		of("dead", "db", container.StateDead, data),

@@ -9,14 +9,13 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
 )
 
 // describeTasks returns the containers of tasks that run with a writable mount, are paused, or have lost a process.
-func describeTasks(l *enginelisting.Listing, kills *taskcontainer.MemoryKills) []*skep.TaskContainer {
+func describeTasks(l *localengine.Listing, kills *taskcontainer.MemoryKills) []*skep.TaskContainer {
 	var described []*skep.TaskContainer
 	for _, c := range l.Running {
 		if !localengine.IsTask(c.Labels, c.Names...) {

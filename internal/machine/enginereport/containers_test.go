@@ -11,9 +11,8 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
 
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/state"
 )
 
@@ -48,7 +47,7 @@ func TestDescribeTasks(t *testing.T) {
 	kill("survived", time.Now())
 	kill("recovered", time.Now().Add(-state.KillMemory))
 	var got []string
-	for _, c := range describeTasks(&enginelisting.Listing{Running: running, PausedByBackup: []string{"saved"}}, &kills) {
+	for _, c := range describeTasks(&localengine.Listing{Running: running, PausedByBackup: []string{"saved"}}, &kills) {
 		text := fmt.Sprintf("%s %s oom=%t", c.Name, c.State, c.OomKilled)
 		for _, m := range c.Mounts {
 			text += fmt.Sprintf(" %.4s:%s:%t", m.Source, m.Target, m.Anonymous)

@@ -16,12 +16,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/volumes"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/composehistory"
-	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/imagehistory"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
 	"skep/internal/machine/volumesearch"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/copies"
@@ -33,7 +32,7 @@ import (
 // Reporter takes the inventory of an engine. All exported fields are required.
 type Reporter struct {
 	Engine   *localengine.Engine
-	Listings *enginelisting.Cache
+	Listings *localengine.Cache
 	Kills    *taskcontainer.MemoryKills
 	Folders  *hostfolders.Keeper
 	Compose  *composehistory.Recorder
@@ -41,7 +40,7 @@ type Reporter struct {
 	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to.
 	PausedByBackup func() []string
 	// CheckAssumptions examines whether the engine still does what swarmd relies on.
-	CheckAssumptions func(context.Context, *localengine.Engine, *enginelisting.Listing)
+	CheckAssumptions func(context.Context, *localengine.Engine, *localengine.Listing)
 	Log              *slog.Logger
 
 	copies      copies.Checker

@@ -12,18 +12,17 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
-	"skep/internal/workload/support"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/olderengine"
 	"skep/model"
 )
 
 // listFor returns the listing that answers a request, with the volumes that it asks to create.
-func (r *Reporter) listFor(ctx context.Context, request *skep.NodeTakeInventory) (*enginelisting.Listing, error) {
+func (r *Reporter) listFor(ctx context.Context, request *skep.NodeTakeInventory) (*localengine.Listing, error) {
 	if l := r.Listings.Current(); l != nil && request.GetRoutine() && l.Info.Swarm.NodeID == request.GetEngineNodeId() {
 		return l, nil
 	}
-	changes, l := r.Listings.Outdate(), &enginelisting.Listing{At: time.Now()}
+	changes, l := r.Listings.Outdate(), &localengine.Listing{At: time.Now()}
 	var err error
 	if l.Info, err = r.Engine.Info(ctx); err != nil {
 		return nil, err
@@ -37,7 +36,7 @@ func (r *Reporter) listFor(ctx context.Context, request *skep.NodeTakeInventory)
 	if err != nil {
 		return nil, fmt.Errorf("its engine failed to list the volumes: %w", err)
 	}
-	volumes.Items = slices.DeleteFunc(volumes.Items, func(v volume.Volume) bool { return strings.HasPrefix(v.Name, support.TmpfsVolumePrefix) })
+	volumes.Items = slices.DeleteFunc(volumes.Items, func(v volume.Volume) bool { return strings.HasPrefix(v.Name, olderengine.TmpfsVolumePrefix) })
 	pausedBefore := r.PausedByBackup() // a pause can begin or end while the engine answers
 	running, err := r.Engine.Containers(ctx)
 	if err != nil {

@@ -17,15 +17,14 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/composehistory"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/enginelisting"
 	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
 	"skep/internal/testing/fakeengine"
 )
 
@@ -72,7 +71,7 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 	folders := &hostfolders.Keeper{Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, Log: log, EditUses: func(func(*imagehistory.Uses) bool) error { return nil }}
 	reporter := &Reporter{
-		Engine: engine, Listings: new(enginelisting.Cache), Kills: new(taskcontainer.MemoryKills), Folders: folders, Compose: compose, Images: images,
+		Engine: engine, Listings: new(localengine.Cache), Kills: new(taskcontainer.MemoryKills), Folders: folders, Compose: compose, Images: images,
 		PausedByBackup: func() []string { return nil }, Log: log,
 	}
 	follower := &engineevents.Follower{

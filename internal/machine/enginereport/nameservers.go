@@ -14,8 +14,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // An engine reads the machine's name servers when a container starts, and never again.
@@ -63,7 +62,7 @@ func machineNameServers(read func(path string) string) []string {
 }
 
 // tasksWithoutResolver returns the IDs of the tasks that a restart would give a name server.
-func tasksWithoutResolver(early enginelisting.EarlyTasks, read func(path string) string) []string {
+func tasksWithoutResolver(early localengine.EarlyTasks, read func(path string) string) []string {
 	if len(early.WithoutServer)+len(early.AskingMachine) == 0 {
 		return nil
 	}
@@ -93,7 +92,7 @@ func readMachineFile(path string) string {
 }
 
 // findEarlyTasks returns the running tasks that started while the machine had no name server, and could reach one.
-func findEarlyTasks(ctx context.Context, e *localengine.Engine, dataDir string, running []container.Summary) (early enginelisting.EarlyTasks) {
+func findEarlyTasks(ctx context.Context, e *localengine.Engine, dataDir string, running []container.Summary) (early localengine.EarlyTasks) {
 	if _, err := os.Stat(dataDir); err != nil { // swarmd does not see the engine's files
 		return early
 	}
@@ -124,7 +123,7 @@ func findEarlyTasks(ctx context.Context, e *localengine.Engine, dataDir string, 
 		}
 		return taskIDs
 	}
-	return enginelisting.EarlyTasks{WithoutServer: withWayOut(found[noServer]), AskingMachine: withWayOut(found[machineItself])}
+	return localengine.EarlyTasks{WithoutServer: withWayOut(found[noServer]), AskingMachine: withWayOut(found[machineItself])}
 }
 
 // readUpstream examines the resolv.conf of a container.

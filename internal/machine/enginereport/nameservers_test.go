@@ -12,15 +12,14 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 
 func TestTasksLackAResolverOnceTheMachineHasOne(t *testing.T) {
 	t.Parallel()
 	const stub, server = "nameserver 127.0.0.53\noptions edns0\n", "nameserver 192.0.2.1\n"
-	early := enginelisting.EarlyTasks{WithoutServer: []string{"none"}, AskingMachine: []string{"machine"}}
+	early := localengine.EarlyTasks{WithoutServer: []string{"none"}, AskingMachine: []string{"machine"}}
 	for _, c := range []struct{ etc, systemd, want string }{
 		{"", server, ""},
 		{"# nameserver 192.0.2.1\nsearch lan\n", "", ""},
@@ -73,7 +72,7 @@ func taskOnNetwork(id, networkName string, mounts ...container.MountPoint) conta
 	}
 }
 
-func (m resolverMachine) findEarlyTasks(running ...container.Summary) enginelisting.EarlyTasks {
+func (m resolverMachine) findEarlyTasks(running ...container.Summary) localengine.EarlyTasks {
 	dir := m.t.TempDir()
 	if err := os.CopyFS(dir, m.files); err != nil {
 		m.t.Fatal(err)

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostnet"
-	"skep/internal/machine/localengine"
 	"skep/internal/machine/nftables"
 )
 

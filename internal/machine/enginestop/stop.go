@@ -17,8 +17,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/agent"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hiddencontainers"
-	"skep/internal/machine/localengine"
 	"skep/model"
 )
 

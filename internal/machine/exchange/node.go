@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/docker/taskfiles"
+	"skep/internal/engine/taskfiles"
 	"skep/internal/state"
 	"skep/model"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sync/errgroup"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 

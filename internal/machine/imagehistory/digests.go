@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // namedImage is an image as the tag and the digests of a [skep.ImageUse] describe it.

@@ -16,9 +16,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/enginelisting"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 	"skep/model"
 )
 
@@ -68,7 +67,7 @@ func (r *Recorder) RecordStart(ctx context.Context, event events.Message, contai
 }
 
 // Uses brings the remembered uses up to date with a listing, and returns them.
-func (r *Recorder) Uses(ctx context.Context, l *enginelisting.Listing, predecessors []*skep.ComposePredecessor) []*skep.ImageUse {
+func (r *Recorder) Uses(ctx context.Context, l *localengine.Listing, predecessors []*skep.ComposePredecessor) []*skep.ImageUse {
 	r.adoptCopy(ctx, l.Info.DockerRootDir)
 	latest := latestOfEachService(l)
 	for _, p := range predecessors {
@@ -100,7 +99,7 @@ func (r *Recorder) Uses(ctx context.Context, l *enginelisting.Listing, predecess
 }
 
 // latestOfEachService returns the newest running task of each service, and the newest container of Compose that has run.
-func latestOfEachService(l *enginelisting.Listing) map[useOwner]container.Summary {
+func latestOfEachService(l *localengine.Listing) map[useOwner]container.Summary {
 	latest := map[useOwner]container.Summary{}
 	for _, c := range slices.Concat(l.Running, l.OfCompose) {
 		owner, found := useOwnerOf(c.Labels, c.Names...)

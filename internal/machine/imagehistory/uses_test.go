@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/model"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/machine/hostnet"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
 	"skep/internal/state"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/taskcontainer"
 )
 
 // This file connects to a task from a visitor's address.

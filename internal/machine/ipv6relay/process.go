@@ -14,7 +14,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 const (

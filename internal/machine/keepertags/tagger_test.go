@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/image"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 

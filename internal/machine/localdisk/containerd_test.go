@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // These are the names and field numbers of containerd's introspection API.

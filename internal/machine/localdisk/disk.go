@@ -17,9 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
 	"skep/internal/health/hostmemory"
-	"skep/internal/machine/enginelisting"
-	"skep/internal/machine/localengine"
 )
 
 // A disk is low from lowPercent until it is below recoveredPercent. The node keeps that state, so
@@ -30,7 +29,7 @@ const lowPercent, recoveredPercent = 90, 85
 type Disk struct {
 	Engine *localengine.Engine
 	// Listings spares an idle engine the requests of a measurement.
-	Listings *enginelisting.Cache
+	Listings *localengine.Cache
 	// EditImages calls edit with the stored record, which is not nil, and saves it if edit returns true.
 	EditImages func(edit func(TaskImages) bool) error
 	Log        *slog.Logger

@@ -11,7 +11,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/reservednames"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 )
 
 // This file decides why a prune keeps an image.

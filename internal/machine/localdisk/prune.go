@@ -14,8 +14,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/keepertags"
-	"skep/internal/machine/localengine"
 	"skep/model"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/vishvananda/netns"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/sites/siteprobe"
 	"skep/model"
 )

@@ -19,7 +19,7 @@ import (
 
 	"github.com/moby/moby/api/types/registry"
 
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/loopback"
 	"skep/internal/state"
 	"skep/internal/testing/fakeengine"

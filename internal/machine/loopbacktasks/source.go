@@ -16,8 +16,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/internal/docker/loopback"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/internal/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/stack/compose"
 )
 

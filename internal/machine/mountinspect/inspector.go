@@ -14,8 +14,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/docker/declared"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 )
 
 // Inspector answers the leader's questions about the mounts of a deploy. All exported fields are required.

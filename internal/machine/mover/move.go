@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/volumesearch"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/claims"

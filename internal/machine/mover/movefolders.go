@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 	"skep/internal/state"
 	"skep/internal/sys/mounttable"
 	"skep/internal/volumes/claims"

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
-	"skep/internal/docker/taskfiles"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskfiles"
 	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/localengine"
 	"skep/internal/machine/writablelayer"
 	"skep/internal/volumes/claims"
 	"skep/model"

@@ -1,7 +1,7 @@
 package mover
 
 import (
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/sys/vfs"
 	"skep/internal/volumes/inventory/volumerecord"
 )

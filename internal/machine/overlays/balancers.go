@@ -17,8 +17,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/sys/backoff"
 	"skep/model"
 )

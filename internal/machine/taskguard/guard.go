@@ -11,8 +11,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
 	"skep/model"
 )
 

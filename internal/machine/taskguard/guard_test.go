@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/testing/fakeengine"
 )
 

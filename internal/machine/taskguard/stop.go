@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"skep/internal/machine/taskcontainer"
+	"skep/internal/engine/taskcontainer"
 )
 
 // The container of an ended task that a Guard stops has only just started. The kernel drops a signal to the first process of a container

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/volumesearch"
 	"skep/internal/volumes/imagevolume"
 	"skep/internal/volumes/unnamed"

@@ -16,8 +16,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/engine/nodelink"
 	"skep/internal/state"
-	"skep/internal/tunnel"
 )
 
 const (
@@ -126,7 +126,7 @@ func (t loadTask) withLog(ctx context.Context, c container.InspectResponse, did 
 }
 
 // feedCommand runs a command with what dump writes as its input. It fails unless both succeed.
-func feedCommand(ctx context.Context, task tunnel.Task, argv []string, dump func(context.Context, io.Writer) error) error {
+func feedCommand(ctx context.Context, task nodelink.Task, argv []string, dump func(context.Context, io.Writer) error) error {
 	process, err := task.Exec(ctx, &skep.ExecCommand{Argv: readingAllInput(failingAsAWhole(argv)), Stdin: true})
 	if err != nil {
 		return fmt.Errorf("start the load command: %w", err)

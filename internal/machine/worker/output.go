@@ -14,8 +14,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/engine/nodelink"
 	"skep/internal/state"
-	"skep/internal/tunnel"
 )
 
 // saveOutput saves what a command prints in a task. It fails unless the command prints something and exits 0.
@@ -36,7 +36,7 @@ func (w *Worker) saveOutput(
 
 // runCommand ends the command once it has printed nothing for restic.StallLimit. Its errors begin as
 // state.WithoutCommandMessages expects.
-func runCommand(ctx context.Context, task tunnel.Task, argv []string, out io.Writer) error {
+func runCommand(ctx context.Context, task nodelink.Task, argv []string, out io.Writer) error {
 	var messages tail
 	stdout, stderr := &counter{Writer: out}, &counter{Writer: &messages}
 	ctx, stop := restic.WhileProgressing(ctx, restic.StallLimit, func() bool {

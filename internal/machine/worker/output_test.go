@@ -12,20 +12,20 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/engine/nodelink"
 	"skep/internal/state"
-	"skep/internal/tunnel"
 )
 
 // scriptedTask runs a function in place of every command.
 type scriptedTask struct {
-	tunnel.Task
-	tunnel.Process
+	nodelink.Task
+	nodelink.Process
 	run    func(stdout, stderr io.Writer, closed <-chan struct{}) (int, error)
 	closed chan struct{}
 	once   sync.Once
 }
 
-func (s *scriptedTask) Exec(context.Context, *skep.ExecCommand) (tunnel.Process, error) {
+func (s *scriptedTask) Exec(context.Context, *skep.ExecCommand) (nodelink.Process, error) {
 	return s, nil
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
-	"skep/internal/docker/engineclient"
+	"skep/internal/engine/engineclient"
 	"skep/internal/sys/backoff"
 )
 

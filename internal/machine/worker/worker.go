@@ -18,7 +18,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
-	"skep/internal/tunnel"
+	"skep/internal/engine/nodelink"
 	"skep/internal/volumes/claims"
 	"skep/model"
 )
@@ -31,7 +31,7 @@ type Engine interface {
 	Socket() string
 	// Docker returns a client for one operation.
 	Docker(context.Context) *client.Client
-	Task(ctx context.Context, taskID string) (tunnel.Task, error)
+	Task(ctx context.Context, taskID string) (nodelink.Task, error)
 	// InspectTask describes the container of a task, even if it has exited.
 	InspectTask(ctx context.Context, taskID string) (container.InspectResponse, error)
 	// Listening returns the addresses of a running container's listening TCP sockets.

@@ -12,9 +12,9 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
-	"skep/internal/docker/taskfiles"
-	"skep/internal/machine/localengine"
-	"skep/internal/tunnel"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/nodelink"
+	"skep/internal/engine/taskfiles"
 	"skep/internal/volumes/claims"
 	"skep/model"
 )
@@ -76,7 +76,7 @@ func Send(ctx context.Context, e *localengine.Engine, secrets taskfiles.Dir, r *
 		archive, err := b.docker.CopyFromContainer(ctx, c.ID, client.CopyFromContainerOptions{SourcePath: name})
 		return archive.Content, err
 	}
-	buffered := bufio.NewWriterSize(out, tunnel.MaxChunk)
+	buffered := bufio.NewWriterSize(out, nodelink.MaxChunk)
 	if err := found.writeArchive(ctx, open, buffered); err != nil {
 		return err
 	}

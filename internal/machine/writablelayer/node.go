@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/api/skep"
+	"skep/internal/engine/localengine"
 	"skep/internal/machine/hiddencontainers"
-	"skep/internal/machine/localengine"
 	"skep/internal/machine/taskguard"
 )
 

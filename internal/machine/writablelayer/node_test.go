@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/storage"
 
 	"skep/api/skep"
-	"skep/internal/machine/localengine"
+	"skep/internal/engine/localengine"
 	"skep/internal/testing/fakeengine"
 	"skep/internal/testing/testhost"
 )

@@ -5,10 +5,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/engine/olderengine"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/workload/support"
 	"skep/model"
 )
 
@@ -158,7 +158,7 @@ func (c candidate) mayAwaitFirstCheck(w state.Wait, r reading) bool {
 	if w.For == state.ForCheck && c.engineWaitsTooLong() {
 		return !r.checkFailed // a short limit can pass before the container has started
 	}
-	if engine, _ := c.s.Nodes.Get(c.task.GetNodeId()); support.Major(engine) >= support.StartInterval {
+	if engine, _ := c.s.Nodes.Get(c.task.GetNodeId()); olderengine.Major(engine) >= olderengine.StartInterval {
 		return false // it checks a starting task every few seconds
 	}
 	interval := c.task.GetSpec().GetContainer().GetHealthcheck().GetInterval().AsDuration()

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/engine/olderengine"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
 )
@@ -30,7 +30,7 @@ func (d *Deployment) reviewEngines(s *store.Snapshot, old *api.Service, spec *ap
 			unpaired = append(unpaired, m.Engine)
 		}
 	}
-	if warning := support.SubpathWarning(engines, spec.Task); warning != "" {
+	if warning := olderengine.SubpathWarning(engines, spec.Task); warning != "" {
 		if state.FromCompose(spec) && d.changesTasks(s, old, spec) {
 			return model.Errorf(model.Precondition, "%s; to mount the whole volume, remove subpath", warning)
 		}
@@ -39,9 +39,9 @@ func (d *Deployment) reviewEngines(s *store.Snapshot, old *api.Service, spec *ap
 	if spec.Task.GetContainer().GetOomScoreAdj() == 0 {
 		return nil
 	}
-	if hosts := support.Lacking(support.OOMScore, unpaired, spec.Task); len(hosts) > 0 {
+	if hosts := olderengine.Lacking(olderengine.OOMScore, unpaired, spec.Task); len(hosts) > 0 {
 		remark.AddWarnings(change, remark.OldEngine, fmt.Sprintf("oom_score_adj has no effect on %.200s, because Docker before version %d "+
-			"needs swarmd for that in a swarm: upgrade Docker, or install Skep there", strings.Join(hosts, ", "), support.OOMScore))
+			"needs swarmd for that in a swarm: upgrade Docker, or install Skep there", strings.Join(hosts, ", "), olderengine.OOMScore))
 	}
 	return nil
 }

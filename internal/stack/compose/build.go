@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/internal/stack/limit"
 	"skep/internal/state"
 	"skep/internal/sys/userfile"

@@ -4,7 +4,7 @@
 // compose-go. It is then reduced to the older dialect of docker stack deploy, whose own loader
 // expands the short syntaxes and merges the files. compose-go does both differently, and any
 // difference in a spec would replace tasks when a user switches between the two commands. The
-// result goes through Docker's API types and internal/docker/convert, like a request of the
+// result goes through Docker's API types and internal/engine/convert, like a request of the
 // docker CLI.
 //
 // A project for docker compose takes another way to that dialect. Its files are scanned for limits

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/internal/state"
 )
 

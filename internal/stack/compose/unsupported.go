@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/workload/support"
+	"skep/internal/engine/olderengine"
 )
 
 // unsupported reports a setting that a service needs and a swarm lacks. It returns whether the user
@@ -82,10 +82,10 @@ func (s *Stack) CheckEngines(nodes []*api.Node) ([]Warning, error) {
 	var found []Warning
 	for _, service := range s.Services {
 		task := service.Spec.GetTask()
-		if !support.HasSecurityOptions(task.GetContainer()) {
+		if !olderengine.HasSecurityOptions(task.GetContainer()) {
 			continue
 		}
-		if hosts := support.Lacking(support.SecurityOptions, nodes, task); len(hosts) > 0 {
+		if hosts := olderengine.Lacking(olderengine.SecurityOptions, nodes, task); len(hosts) > 0 {
 			found = append(found, Warning{
 				Source: s.builder.at(service.Source.Key + ".security_opt"),
 				Message: fmt.Sprintf("has no effect on %.200s, because Docker before version 25 ignores "+

@@ -17,7 +17,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/convert"
+	"skep/internal/engine/convert"
 	"skep/internal/stack/deploy"
 	"skep/internal/state"
 	"skep/model"

@@ -18,7 +18,7 @@ var floors = [][]string{
 	{"client", "raft", "internal/access"},
 	{"internal/access/featuregate", "internal/observe"},
 	{"rpc", "internal/workload"},
-	{"internal/tunnel", "internal/volumes"},
+	{"internal/engine/nodelink", "internal/volumes"},
 	{"internal/sites"},
 	{"internal/docker", "internal/placement"},
 	{

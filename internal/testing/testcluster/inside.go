@@ -4,7 +4,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/tunnel"
+	"skep/internal/engine/nodelink"
 )
 
 // executor returns the executor for the machine's next start.
@@ -18,13 +18,13 @@ func (m *Machine) executor() exec.Executor {
 // enterable is an executor whose tasks accept sessions.
 type enterable struct {
 	*fake.Executor
-	inside tunnel.Task
+	inside nodelink.Task
 }
 
 func (e enterable) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
 	controller, err := e.Executor.Controller(task, deps)
 	return struct {
 		exec.Controller
-		tunnel.Task
+		nodelink.Task
 	}{controller, e.inside}, err
 }

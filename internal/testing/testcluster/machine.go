@@ -19,10 +19,10 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/client"
+	"skep/internal/engine/nodelink"
 	"skep/internal/sys/version"
 	"skep/internal/sys/vfs"
 	"skep/internal/testing/memnet"
-	"skep/internal/tunnel"
 	"skep/node"
 )
 
@@ -48,7 +48,7 @@ type Machine struct {
 	// Output is what new tasks log after their first line.
 	Output []string
 	// Inside, if set before the machine starts, serves exec, port forwarding and stats for all its tasks.
-	Inside tunnel.Task
+	Inside nodelink.Task
 	// MaxFiles is the open file limit at the next start. Zero means that of the test process.
 	MaxFiles int
 	// Script, if set, replaces Stopping and Output. Set it before the machine gets tasks.

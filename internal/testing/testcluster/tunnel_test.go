@@ -20,9 +20,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/machine/responder"
+	"skep/internal/engine/nodelink"
+	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/testing/testcluster"
-	"skep/internal/tunnel"
 )
 
 // fakeInside runs three commands: "cat"; "zeros", which prints for ever; and "sleep", which reads
@@ -45,7 +45,7 @@ func (f *fakeInside) history() []string {
 	return slices.Clone(f.events)
 }
 
-func (f *fakeInside) Exec(_ context.Context, c *skep.ExecCommand) (tunnel.Process, error) {
+func (f *fakeInside) Exec(_ context.Context, c *skep.ExecCommand) (nodelink.Process, error) {
 	p := &fakeProcess{inside: f, name: c.GetArgv()[0], exited: make(chan struct{})}
 	p.input, p.PipeWriter = io.Pipe()
 	return p, nil
@@ -54,8 +54,8 @@ func (f *fakeInside) Exec(_ context.Context, c *skep.ExecCommand) (tunnel.Proces
 func (*fakeInside) Dial(context.Context, uint32) (net.Conn, error) { return nil, errors.New("refused") }
 
 // Usage reports half a processor.
-func (*fakeInside) Usage(context.Context) (tunnel.Usage, error) {
-	return tunnel.Usage{At: time.Now(), CPU: time.Duration(time.Now().UnixNano() / 2), Memory: 4096, PIDs: 3}, nil
+func (*fakeInside) Usage(context.Context) (nodelink.Usage, error) {
+	return nodelink.Usage{At: time.Now(), CPU: time.Duration(time.Now().UnixNano() / 2), Memory: 4096, PIDs: 3}, nil
 }
 
 type fakeProcess struct {
@@ -129,13 +129,13 @@ func (s tunnelSwarm) client(manager string) skep.TunnelClient {
 	return skep.NewTunnelClient(s.Machine(manager).Socket())
 }
 
-func (s tunnelSwarm) exec(ctx context.Context, manager, name string) (*tunnel.Session, error) {
-	return tunnel.Exec(ctx, s.client(manager), &skep.ExecRequest{
+func (s tunnelSwarm) exec(ctx context.Context, manager, name string) (*nodelink.Session, error) {
+	return nodelink.Exec(ctx, s.client(manager), &skep.ExecRequest{
 		Task: &skep.TaskSelector{ServiceId: s.service}, Command: &skep.ExecCommand{Argv: []string{name}, Stdin: true},
 	})
 }
 
-func (s tunnelSwarm) start(manager, name string) *tunnel.Session {
+func (s tunnelSwarm) start(manager, name string) *nodelink.Session {
 	s.T().Helper()
 	session, err := s.exec(s.T().Context(), manager, name)
 	if err != nil {
@@ -144,7 +144,7 @@ func (s tunnelSwarm) start(manager, name string) *tunnel.Session {
 	return session
 }
 
-func (s tunnelSwarm) wantEcho(session *tunnel.Session, text string) {
+func (s tunnelSwarm) wantEcho(session *nodelink.Session, text string) {
 	s.T().Helper()
 	var feeder sync.WaitGroup
 	defer feeder.Wait()
@@ -214,7 +214,7 @@ func TestUnreadInputIsBoundedAndDelaysNoSignal(t *testing.T) {
 		session, input := s.start("m1", "sleep"), &endless{}
 		go session.Feed(input)
 		s.Wait(time.Minute)
-		if got, want := input.read.Load(), int64(tunnel.Window*tunnel.MaxChunk); got != want {
+		if got, want := input.read.Load(), int64(nodelink.Window*nodelink.MaxChunk); got != want {
 			t.Errorf("%d bytes of input were sent, want %d", got, want)
 		}
 		session.Send(&skep.TunnelInput{Input: &skep.TunnelInput_Signal{Signal: "SIGINT"}})
@@ -238,7 +238,7 @@ func TestUnreadOutputIsBoundedAndDelaysNoOtherSession(t *testing.T) {
 func TestInputBeyondTheWindowEndsTheSession(t *testing.T) {
 	withTunnels(t, 1, func(s tunnelSwarm) {
 		session := s.start("m1", "sleep")
-		for range 2 * tunnel.Window {
+		for range 2 * nodelink.Window {
 			session.Send(&skep.TunnelInput{Input: &skep.TunnelInput_Data{Data: []byte("x")}})
 		}
 		if status, err := session.Wait(io.Discard, io.Discard); err == nil {
@@ -249,8 +249,8 @@ func TestInputBeyondTheWindowEndsTheSession(t *testing.T) {
 
 func TestSessionsPerNodeAreLimited(t *testing.T) {
 	withTunnels(t, 2, func(s tunnelSwarm) {
-		var last *tunnel.Session
-		for i := range responder.MaxSessions {
+		var last *nodelink.Session
+		for i := range nodelinknode.MaxSessions {
 			last = s.start([]string{"m1", "m2"}[i%2], "cat")
 		}
 		_, err := s.exec(s.T().Context(), "m1", "cat")
@@ -273,10 +273,10 @@ func TestOneUserGetsHalfOfTheSessionsThroughAllManagers(t *testing.T) {
 		request := &skep.ExecRequest{
 			Task: &skep.TaskSelector{ServiceId: s.service}, Command: &skep.ExecCommand{Argv: []string{"cat"}, Stdin: true},
 		}
-		for i := range responder.MaxSessions/2 + 1 {
+		for i := range nodelinknode.MaxSessions/2 + 1 {
 			conn := rights.Conn{ClientConnInterface: s.Machine([]string{"m1", "m2"}[i%2]).Socket()}
-			_, err := tunnel.Exec(rights.With(s.T().Context(), ann), skep.NewTunnelClient(conn), request)
-			if refused := status.Code(err) == codes.ResourceExhausted; refused != (i == responder.MaxSessions/2) {
+			_, err := nodelink.Exec(rights.With(s.T().Context(), ann), skep.NewTunnelClient(conn), request)
+			if refused := status.Code(err) == codes.ResourceExhausted; refused != (i == nodelinknode.MaxSessions/2) {
 				t.Fatalf("session %d: got %v", i, err)
 			}
 		}

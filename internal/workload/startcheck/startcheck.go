@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
+	"skep/internal/engine/olderengine"
 	"skep/internal/state"
-	"skep/internal/workload/support"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -65,7 +65,7 @@ func needsInterval(s *store.Snapshot, t *api.Task) bool {
 	if container.GetHealthcheck().GetStartInterval().AsDuration() > 0 {
 		return false
 	}
-	if node, _ := s.Nodes.Get(t.GetNodeId()); support.Major(node) < support.StartInterval {
+	if node, _ := s.Nodes.Get(t.GetNodeId()); olderengine.Major(node) < olderengine.StartInterval {
 		return false
 	}
 	revisions := revision.List(s, t.GetServiceAnnotations().GetLabels()[model.StackLabel])

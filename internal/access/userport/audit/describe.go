@@ -12,9 +12,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/users"
+	"skep/internal/engine/inputshim"
 	"skep/internal/service/describe"
 	"skep/internal/state"
-	"skep/internal/workload/inputshim"
 	"skep/model"
 	"skep/store"
 )

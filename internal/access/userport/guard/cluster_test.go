@@ -23,8 +23,8 @@ import (
 	"skep/internal/access/rights"
 	"skep/internal/access/userport/guard"
 	"skep/internal/docker/registry"
+	"skep/internal/engine/nodelink"
 	"skep/internal/testing/testcluster"
-	"skep/internal/tunnel"
 )
 
 // user calls a follower, so that its writes are forwarded.
@@ -190,7 +190,7 @@ func TestDefinedVolumeNeedsAGrant(t *testing.T) {
 		x := ci.service("shop_x")
 		denied(skep.NewOneOffClient(ci.conn).Run(ci.ctx, &skep.RunRequest{ServiceId: x.Id}))
 		exec := &skep.ExecRequest{Task: &skep.TaskSelector{ServiceId: x.Id}, Command: &skep.ExecCommand{Argv: []string{"ls"}}}
-		_, err := tunnel.Exec(ci.ctx, skep.NewTunnelClient(ci.conn), exec)
+		_, err := nodelink.Exec(ci.ctx, skep.NewTunnelClient(ci.conn), exec)
 		denied(nil, err)
 		clean := guard.Service(t, "shop", "shop_x", "replicated{replicas:1}")
 		ci.must(ci.update(x, clean))
@@ -234,7 +234,7 @@ func TestVolumeOfADeployUserCannotBeDefinedLater(t *testing.T) {
 func TestCheckOfAForwardNeedsTheGrant(t *testing.T) {
 	withStacks(t, func(_ *testcluster.Cluster, _, ci user) {
 		check := &skep.ForwardRequest{Task: &skep.TaskSelector{ServiceId: ci.service("shop_web").Id}, Port: 80, Check: true}
-		_, err := tunnel.Forward(ci.ctx, skep.NewTunnelClient(ci.conn), check)
+		_, err := nodelink.Forward(ci.ctx, skep.NewTunnelClient(ci.conn), check)
 		ci.want(codes.PermissionDenied, "swarmctl user update ci --allow-exec")(nil, err)
 	})
 }

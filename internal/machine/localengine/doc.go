@@ -1,5 +1,0 @@
-// Package localengine is swarmd's client for the Docker Engine of the same machine.
-//
-// Besides [Engine], it has what the other packages under machine share to interpret that engine's answers: whether a
-// container belongs to a task or to Compose, what it mounts, and where an image came from.
-package localengine

@@ -1,6 +1,0 @@
-// Package relay is a manager's side of package tunnel. [Links] sends requests to nodes, and [Server]
-// uses it to serve exec, port forwarding and stats. [JobStreams] attaches to one-off tasks.
-//
-// Only the invited node can accept an invitation, and only once. A request is sent at most once.
-// Nothing is stored, and nothing runs between requests.
-package relay
