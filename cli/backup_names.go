@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 // findData is [dataName] for an argument that may also be a relative path, or a volume key of the working directory's

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/compose"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 const completionTimeout = 2 * time.Second

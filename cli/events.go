@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 const (

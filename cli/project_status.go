@@ -13,13 +13,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/service/describe"
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 func newServiceCommand(a *app) *cobra.Command {

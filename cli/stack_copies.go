@@ -8,22 +8,22 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/copiedfiles"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/copies"
 )
 
 // warnOfStaleCopies names the files in the working directory's project of which services have other versions. The
 // services belong to one stack. A failure to compare must not stop the command, so it is ignored.
 func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, services ...*api.Service) {
-	services = slices.DeleteFunc(slices.Clone(services), func(s *api.Service) bool { return !copies.Possible(s) })
+	services = slices.DeleteFunc(slices.Clone(services), func(s *api.Service) bool { return !copiedfiles.Possible(s) })
 	if len(services) == 0 {
 		return
 	}
 	stack := claims.StackOf(services[0])
-	files := copies.Origin(a.storedDeploys(ctx, stack)).GetOptions().GetFiles()
+	files := copiedfiles.Origin(a.storedDeploys(ctx, stack)).GetOptions().GetFiles()
 	folder := projectFolder(stack, files)
 	if folder == "" {
 		return
@@ -35,7 +35,7 @@ func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, 
 	var notes []remark.Remark
 	for _, s := range services {
 		tasks, _ := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{s.Id}}})
-		for _, id := range copies.CopiedInto(s, tasks.GetTasks()) {
+		for _, id := range copiedfiles.CopiedInto(s, tasks.GetTasks()) {
 			if text, isStale := stale[id]; isStale {
 				notes = append(notes, remark.AboutService(remark.StaleCopy, serviceName(s),
 					fmt.Sprintf("%s; to apply it, run '%s' in %s", text, applyCommand(stack, files), folder)))
@@ -49,7 +49,7 @@ func (a *app) warnOfStaleCopies(ctx context.Context, control api.ControlClient, 
 func applyCommand(stack string, files *skep.ProjectFiles) string {
 	needsFlags := files.IgnoreUnsupported || len(files.ComposeFiles)+len(files.EnvFiles)+len(files.Profiles) > 0
 	if needsFlags || !isProjectHere(stack) {
-		return copies.Command(stack, files)
+		return copiedfiles.Command(stack, files)
 	}
 	return "swarmctl up --preserve-scale"
 }
@@ -74,8 +74,8 @@ func staleCopies(ctx context.Context, control api.ControlClient, stack string, f
 	stale := map[string]string{}
 	configs, _ := control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{Labels: stackFilter(stack)}})
 	for _, config := range configs.GetConfigs() {
-		c := copies.Find(files, state.FirstVersion(config.Spec.Annotations), false)
-		if c != nil && copies.Differs(copies.Path(folder, c), copies.Sum(config.Spec.Data, config.Spec.Templating)) {
+		c := copiedfiles.Find(files, state.FirstVersion(config.Spec.Annotations), false)
+		if c != nil && copiedfiles.Differs(copiedfiles.Path(folder, c), copiedfiles.Sum(config.Spec.Data, config.Spec.Templating)) {
 			stale[config.Id] = c.Path + " differs from the deployed copy, which no reload renews"
 		}
 	}
@@ -84,11 +84,11 @@ func staleCopies(ctx context.Context, control api.ControlClient, stack string, f
 	}
 	secrets, _ := control.ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{Labels: stackFilter(stack)}})
 	for _, secret := range secrets.GetSecrets() {
-		c := copies.Find(files, state.FirstVersion(secret.Spec.Annotations), true)
+		c := copiedfiles.Find(files, state.FirstVersion(secret.Spec.Annotations), true)
 		if c == nil {
 			continue
 		}
-		if info, err := os.Stat(copies.Path(folder, c)); err == nil && !info.ModTime().Equal(c.ModifiedAt.AsTime()) {
+		if info, err := os.Stat(copiedfiles.Path(folder, c)); err == nil && !info.ModTime().Equal(c.ModifiedAt.AsTime()) {
 			stale[secret.Id] = c.Path + " was modified after a deploy copied it, and no reload or restart renews the copy"
 		}
 	}

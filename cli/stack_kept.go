@@ -8,11 +8,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 )
 
@@ -30,7 +30,7 @@ func (a *app) keptDataLines(ctx context.Context, services []*api.Service, delete
 			continue
 		}
 		for _, s := range services {
-			m, copyState := unnamed.ClaimedMount(s.GetSpec(), c), claims.StateOf(c)
+			m, copyState := anonymous.ClaimedMount(s.GetSpec(), c), claims.StateOf(c)
 			if m == nil || copyState == claims.Discarded || copyState == claims.Lost {
 				continue
 			}

@@ -12,10 +12,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
 	"skep/internal/sites/verdict"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 // This file has the advice for an older version that meets the data of a newer one. The leader decides when that is so.

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 func (c *connection) claims() (skep.VolumeClaimsClient, error) {

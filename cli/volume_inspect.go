@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // localVolumeError reports that a command for cluster volumes was given the name of a local one.

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/internal/backup/restore"
-	"skep/internal/docker/endedtasks"
+	"skep/internal/data/claims"
+	"skep/internal/data/fencing"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/keptfiles"
 	"skep/internal/images/restoredimage"
@@ -22,7 +23,6 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
-	"skep/internal/volumes/claims"
 	"skep/store/loop"
 )
 
@@ -198,7 +198,7 @@ func (m *Manager) leaderComponents() []component {
 	markers := &sitecheck.Markers{Store: m.store, Ask: m.services.links.Ask, Mixed: m.Mixed, Log: m.cfg.Log}
 	holds := &sitecheck.Holds{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
-	endedTasks := &endedtasks.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	endedTasks := &fencing.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	files := &keptfiles.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	hidden := &keptfiles.Revealer{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{

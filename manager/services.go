@@ -14,9 +14,10 @@ import (
 	"skep/ca"
 	"skep/internal/access/uitoken"
 	"skep/internal/access/users"
-	"skep/internal/access/volumes"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
+	"skep/internal/data/inventory"
+	"skep/internal/data/volumedefs"
 	"skep/internal/docker/enginedisk"
 	"skep/internal/docker/hostserver"
 	"skep/internal/docker/logins"
@@ -38,7 +39,6 @@ import (
 	"skep/internal/stack/ownvolumes"
 	"skep/internal/stack/plan"
 	"skep/internal/takeover"
-	"skep/internal/volumes/inventory"
 	"skep/internal/workload/silence"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
@@ -304,7 +304,7 @@ func (m *Manager) loops() []loop.Any {
 		m.services.mover.Loop(),
 		m.services.restorer.Loop(),
 		scheduler.Loop(),
-		volumes.Loop(),
+		volumedefs.Loop(),
 		csi.LoopWithFinder(m.pluginFinder()),
 		reaper.Loop(),
 		reaper.RemovedNodes(),

@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/userport/guard"
 	"skep/internal/backup/runs"
+	"skep/internal/data/inventory"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/reservednames"
 	"skep/internal/images/imageserver"
@@ -21,7 +22,6 @@ import (
 	"skep/internal/stack/nightly"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/volumes/inventory"
 	"skep/store"
 )
 

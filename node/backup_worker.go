@@ -44,7 +44,7 @@ func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
 	return func() { cancel(); resuming.Wait() }
 }
 
-// pausedByBackup implements enginereport.Reporter.PausedByBackup.
+// pausedByBackup implements inventorynode.Reporter.PausedByBackup.
 func (d *stateDir) pausedByBackup() []string {
 	return worker.RecordedPause(d.join(worker.PauseRecordName))
 }

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/machine/composehistory"
+	"skep/internal/data/hostfolders"
+	"skep/internal/data/inventory/composehistory"
+	"skep/internal/data/inventory/imagehistory"
 	"skep/internal/machine/enginelink"
-	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/localdisk"
 	"skep/internal/sys/version"
 	"skep/internal/sys/vfs"

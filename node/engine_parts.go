@@ -3,21 +3,21 @@ package node
 import (
 	"log/slog"
 
+	"skep/internal/data/anonymous/anonymousnode"
+	"skep/internal/data/hostfolders"
+	"skep/internal/data/inventory/composehistory"
+	"skep/internal/data/inventory/imagehistory"
+	"skep/internal/data/inventory/inventorynode"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
 	"skep/internal/engine/taskfiles"
-	"skep/internal/machine/composehistory"
 	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/enginereport"
-	"skep/internal/machine/hostfolders"
-	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
 	"skep/internal/machine/loopbacktasks"
 	"skep/internal/machine/mountinspect"
 	"skep/internal/machine/mover"
-	"skep/internal/machine/volumecarry"
 )
 
 // engineParts holds the components that act on the paired engine and share its state.
@@ -27,9 +27,9 @@ type engineParts struct {
 	images    *imagehistory.Recorder
 	disk      *localdisk.Disk
 	tags      *keepertags.Tagger
-	reporter  *enginereport.Reporter
+	reporter  *inventorynode.Reporter
 	inspector *mountinspect.Inspector
-	carrier   *volumecarry.Carrier
+	carrier   *anonymousnode.Carrier
 	mover     *mover.Mover
 	loopback  *loopbacktasks.Source
 	events    *engineevents.Follower
@@ -50,10 +50,10 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 
 		tasks:     &taskcontainer.Finder{Engine: engine, Kills: kills},
 		inspector: &mountinspect.Inspector{Engine: engine, Folders: folders, Log: log},
-		carrier:   &volumecarry.Carrier{Engine: engine},
+		carrier:   &anonymousnode.Carrier{Engine: engine},
 		mover:     &mover.Mover{Engine: engine, Folders: folders, Secrets: secrets},
 		loopback:  &loopbacktasks.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
-		reporter: &enginereport.Reporter{
+		reporter: &inventorynode.Reporter{
 			Engine: engine, Listings: listings, Kills: kills, Folders: folders, Compose: compose, Images: images,
 			PausedByBackup: dir.pausedByBackup, CheckAssumptions: new(enginecheck.Checker).Examine, Log: log,
 		},
@@ -67,10 +67,10 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 type responderDisk struct {
 	*localdisk.Disk
 	*keepertags.Tagger
-	*enginereport.Reporter
+	*inventorynode.Reporter
 	*mountinspect.Inspector
 	*hostfolders.Keeper
-	*volumecarry.Carrier
+	*anonymousnode.Carrier
 }
 
 func (p *engineParts) responderDisk() responderDisk {

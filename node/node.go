@@ -17,6 +17,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/data/fencing/fencingnode"
 	"skep/internal/docker/ipvs"
 	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/engine/localengine"
@@ -25,7 +26,6 @@ import (
 	"skep/internal/machine/hostnet"
 	"skep/internal/machine/ipv6relay"
 	"skep/internal/machine/overlays"
-	"skep/internal/machine/taskguard"
 	"skep/internal/machine/wireguard"
 	"skep/internal/machine/worker"
 	"skep/internal/state/pair"
@@ -81,7 +81,7 @@ type node struct {
 	tunnels  *nodelinknode.Responder
 	backups  *worker.Worker
 	parts    *engineParts              // nil without Config.Engine
-	guard    *taskguard.Guard          // likewise
+	guard    *fencingnode.Guard        // likewise
 	names    *reservednamesnode.Holder // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.

@@ -20,6 +20,7 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/backup/withdrawals"
+	"skep/internal/data/claims"
 	"skep/internal/health/notify"
 	"skep/internal/images/restoredimage"
 	"skep/internal/jobs/runner"
@@ -28,7 +29,6 @@ import (
 	"skep/internal/stack/leader"
 	"skep/internal/state/pair"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/claims"
 	"skep/raft"
 	"skep/store"
 )

@@ -13,6 +13,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api/skep"
+	"skep/internal/data/fencing/fencingnode"
 	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/engine/nodelink"
 	"skep/internal/engine/nodelink/nodelinknode"
@@ -22,7 +23,6 @@ import (
 	"skep/internal/machine/exchange"
 	"skep/internal/machine/hiddencontainers"
 	"skep/internal/machine/localsites"
-	"skep/internal/machine/taskguard"
 	"skep/internal/machine/writablelayer"
 	"skep/model"
 )
@@ -47,7 +47,7 @@ func (n *node) newResponder() *nodelinknode.Responder {
 		reveal = hiddencontainers.NewRevealer(n.engine.Docker).Reveal
 		n.names = reservednamesnode.NewHolder(n.engine.Docker, n.cfg.Log)
 		reserveNames = n.names.Serve
-		n.guard = taskguard.New(n.engine, n.cfg.Log)
+		n.guard = fencingnode.New(n.engine, n.cfg.Log)
 		guard = n.guard.Serve
 		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
 		disk = n.parts.responderDisk()

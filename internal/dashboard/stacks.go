@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health/explain"
 	"skep/internal/service/describe"
-	"skep/internal/volumes/claims"
 	"skep/store/revision"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/jobs/schedule"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 // checkAssumptions reports the engines on which swarmd has not found something that Docker does not document.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
+	"skep/internal/data/claims"
+	"skep/internal/data/copiedfiles"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/copies"
 )
 
 // copyPatience leaves the time to edit a file and deploy it. Until then, a stale copy is only a note.
@@ -26,7 +26,7 @@ func (h *check) checkCopies() {
 		if len(report.GetStaleCopies()) == 0 {
 			continue
 		}
-		for _, w := range copies.WatchedOn(s, m.Engine.GetId()) {
+		for _, w := range copiedfiles.WatchedOn(s, m.Engine.GetId()) {
 			since := w.DiffersSince(report)
 			if since == nil {
 				continue
@@ -38,7 +38,7 @@ func (h *check) checkCopies() {
 				kind: problem.StaleCopy, about: about, minor: h.Now.Sub(since.AsTime()) < copyPatience,
 				what: fmt.Sprintf("%.200s on node %s differs from the copy that stack %s uses", w.Path, state.NodeName(m.Engine), stack),
 				why:  "no reload renews the copy",
-				next: fmt.Sprintf("to apply the file, run '%s' in %.200s on that node", copies.Command(stack, files), files.Folder),
+				next: fmt.Sprintf("to apply the file, run '%s' in %.200s on that node", copiedfiles.Command(stack, files), files.Folder),
 			})
 		}
 	}

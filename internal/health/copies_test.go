@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/copiedfiles"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -46,8 +46,8 @@ func (w *world) deployCopy(role skep.Rights_Role) {
 func (w *world) copyDiffersFor(d time.Duration) {
 	report := &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "data"}}}
 	for _, at := range []time.Time{now().Add(-d), now()} {
-		report.StaleCopies = copies.Checks(w.Store.Read(), "a", report)
-		copies.Date(report, at)
+		report.StaleCopies = copiedfiles.Checks(w.Store.Read(), "a", report)
+		copiedfiles.Date(report, at)
 		w.Do(w.t, func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, report) })
 	}
 }
@@ -69,7 +69,7 @@ func TestOnlyAnAdminMakesANodeReadFiles(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.deployCopy(skep.Rights_DEPLOY)
-	if checks := copies.Checks(w.Store.Read(), "a", nil); len(checks) > 0 {
+	if checks := copiedfiles.Checks(w.Store.Read(), "a", nil); len(checks) > 0 {
 		t.Errorf("the node is asked for %v", checks)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/internal/workload/silence"
 )
 

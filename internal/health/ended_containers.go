@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/endedtasks"
+	"skep/internal/data/fencing"
 	"skep/internal/health/status"
 	"skep/internal/observe/problem"
 	"skep/internal/service/describe"
@@ -42,7 +42,7 @@ func (h *check) checkEndedContainers() {
 // checkOutsideStops reports the first of tasks whose stop from outside still matters.
 func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
 	for _, t := range slices.Backward(tasks) { // the oldest hold is the worst
-		if endedtasks.Held(t) {
+		if fencing.Held(t) {
 			h.reportHold(svc, t)
 			return
 		}
@@ -51,19 +51,19 @@ func (h *check) checkOutsideStops(svc *api.Service, tasks []*api.Task) {
 		if !state.LeftStopped(t) || model.Job(svc.GetSpec()) {
 			continue
 		}
-		replaced := endedtasks.WasReplaced(h.Snapshot, t)
+		replaced := fencing.WasReplaced(h.Snapshot, t)
 		if replaced && endedWithRestore(h.Snapshot, t) {
 			continue // a deploy or a move that the restored swarm has forgotten may have stopped it
 		}
 		name, since := describe.TaskName(t), h.Now.Sub(state.EndedContainerOf(t).StoppedAt)
 		f := finding{kind: problem.StoppedFromOutside, about: ofService(svc)}
-		replacedAtOnce := replaced && endedtasks.PolicyReplaces(t) // otherwise it stayed stopped until a user started it
+		replacedAtOnce := replaced && fencing.PolicyReplaces(t) // otherwise it stayed stopped until a user started it
 		switch {
 		case !replaced && !state.StackStopped(svc.GetSpec()):
 			f.what = fmt.Sprintf("task %s was stopped from outside, and is not running", name)
 			f.why = fmt.Sprintf("Docker was told to stop its container %s ago, and its restart policy allows no replacement", durationText(since))
 			f.next = fmt.Sprintf("run 'swarmctl service restart %s'", store.NameOf(svc))
-		case replacedAtOnce && since < state.OutsideStopMemory && endedtasks.HasData(h.Snapshot, t):
+		case replacedAtOnce && since < state.OutsideStopMemory && fencing.HasData(h.Snapshot, t):
 			f.what = fmt.Sprintf("task %s was stopped from outside and replaced", name)
 			f.why = fmt.Sprintf("Docker was told to stop its container %s ago, and a new task took over its data, "+
 				"so a copy taken then may be inconsistent; this warning ends after a day", durationText(since))
@@ -90,7 +90,7 @@ func (h *check) reportHold(svc *api.Service, t *api.Task) {
 func (h *check) lacksOnlyHeld(svc *api.Service, c *skep.ServiceConvergence) bool {
 	var held uint64
 	for t := range h.Snapshot.TasksOf(svc.GetId()) {
-		if endedtasks.Held(t) {
+		if fencing.Held(t) {
 			held++
 		}
 	}
@@ -128,7 +128,7 @@ func stopAdvice(svc *api.Service) string {
 func (h *check) checkUnmanagedContainers(svc *api.Service, tasks []*api.Task) {
 	for _, t := range tasks {
 		n := h.node(t.GetNodeId())
-		if !state.EndedContainerOf(t).RunsAgain || model.NodeLost(n) || endedtasks.GetsStopped(h.Snapshot, t) {
+		if !state.EndedContainerOf(t).RunsAgain || model.NodeLost(n) || fencing.GetsStopped(h.Snapshot, t) {
 			continue
 		}
 		h.report(finding{

@@ -10,14 +10,14 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/redact"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/observe/problem"
 	"skep/internal/placement"
 	"skep/internal/service/fit"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
@@ -111,7 +111,7 @@ func (f *forecast) summary(id string) string {
 
 // outcome says what becomes of a service that runs only on the lost machine.
 func (f *forecast) outcome(svc *api.Service, lost string, losesQuorum bool, arriving map[string][]*api.Task) string {
-	next, restart := operation.NextTask(svc, 1), svc.GetSpec().GetTask().GetRestart()
+	next, restart := transfer.NextTask(svc, 1), svc.GetSpec().GetTask().GetRestart()
 	isHeld := slices.ContainsFunc(f.index.Homes(f.Snapshot, f.running[svc][0]), func(h claims.Home) bool { return h.Held })
 	backup := f.backupOf(svc, lost)
 	switch {
@@ -136,7 +136,7 @@ func (f *forecast) reserve(t *api.Task, lost string, arriving map[string][]*api.
 	suits := func(n *api.Node) bool { return fit.Available(n) && model.Suits(n, t.Spec) }
 	for _, m := range f.machines {
 		id := m.Engine.GetId()
-		if id != lost && slices.ContainsFunc(m.Nodes(), suits) && operation.WithoutRoom(f.Snapshot, m, arriving[id], []*api.Task{t}) == nil {
+		if id != lost && slices.ContainsFunc(m.Nodes(), suits) && transfer.WithoutRoom(f.Snapshot, m, arriving[id], []*api.Task{t}) == nil {
 			arriving[id] = append(arriving[id], t)
 			return true
 		}

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // ifLost returns all steps after the loss of a node, because receivers do not get the advice for its services.

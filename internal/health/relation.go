@@ -5,11 +5,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health/status"
 	"skep/internal/observe/problem"
 	"skep/internal/sites/site"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

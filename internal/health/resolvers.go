@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
 	"skep/internal/service/describe"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

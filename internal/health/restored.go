@@ -8,12 +8,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/health/explain"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/store"
 )
 
@@ -90,7 +90,7 @@ func (h *check) reportUnrestored(items []*coverage.Item) {
 			f.why += fmt.Sprintf("; the dump %s was never loaded: %s", i.Output.Name, coverage.LoadAdvice(i.Output))
 		}
 	}
-	if operation.Restoring(h.Snapshot) {
+	if transfer.Restoring(h.Snapshot) {
 		f.next = "wait; 'swarmctl volume restores' shows the progress"
 	}
 	h.report(f)

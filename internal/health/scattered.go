@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 // checkScattered notes the projects that depend on several machines without need, as after an upgrade or a failover.

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health/explain"
 	"skep/internal/observe/problem"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

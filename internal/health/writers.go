@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"skep/api"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -24,7 +24,7 @@ func (p *planner) checkAnonymousData(stopped []*api.Task) {
 		}
 		// Replicas do not share such a volume, so a service with several cannot depend on one.
 		isDispensable := !claims.HasOneReplica(svc) || state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
-		volumes, _ := unnamed.AnonymousOf(p.s, p.index, t)
+		volumes, _ := anonymous.AnonymousOf(p.s, p.index, t)
 		for _, v := range volumes {
 			if !v.HasData {
 				continue

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/store"
 )
 

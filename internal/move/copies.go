@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 )
 
 // This file chooses the commands with which a user copies bind mounts to another node.
@@ -33,7 +33,7 @@ func (p *planner) planCopies(ctx context.Context, m manualMove) (plan copyPlan) 
 		queries = append(queries, source, source+"/")
 	}
 	inspect := &skep.ManagerMessage{Message: &skep.ManagerMessage_InspectMounts{InspectMounts: &skep.NodeInspectMounts{Paths: queries}}}
-	atSource, err := operation.Ask(ctx, p.s, p.nodes.Ask, m.from, inspect, (*skep.NodeMessage).GetMounts)
+	atSource, err := transfer.Ask(ctx, p.s, p.nodes.Ask, m.from, inspect, (*skep.NodeMessage).GetMounts)
 	if err != nil {
 		return copyPlan{obstacles: []string{err.Error()}}
 	}

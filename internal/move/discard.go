@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -41,7 +41,7 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 	if err != nil {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", err)
 	}
-	if busy := operation.Busy(current, name); busy != nil {
+	if busy := transfer.Busy(current, name); busy != nil {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", busy)
 	}
 	if loss := x.Loss(current, leftover); loss != "" && loss != r.GetAcceptedLoss() {
@@ -70,7 +70,7 @@ func (s *Server) DeleteUnmounted(ctx context.Context, current *store.Snapshot, n
 	if state.IsReplacedCopy(name) {
 		return s.DiscardReplaced(ctx, at, name)
 	}
-	if busy := operation.Busy(current, name); busy != nil {
+	if busy := transfer.Busy(current, name); busy != nil {
 		return model.Errorf(model.Precondition, "nothing was deleted: %w", busy)
 	}
 	x := claims.NewIndex(current)

@@ -2,7 +2,7 @@
 //
 //	COPYING → STOPPING → VERIFYING → SWITCHING ─claims move→ CONFIRMING → STARTING → ENDED
 //
-// Package operation drives the phases. Package mirror makes the copy, and the manager passes its bytes between the
+// Package transfer drives the phases. Package mirror makes the copy, and the manager passes its bytes between the
 // two nodes. The move of a volume, of a stack and of a drain differ only in what their plans put into the record.
 // The table in paths.go decides about each bind mount.
 //

@@ -13,14 +13,14 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/docker/keptfiles"
 	"skep/internal/placement"
 	"skep/internal/service/describe"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/sys/version"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -100,7 +100,7 @@ func measureFiles(ctx context.Context, s *store.Snapshot, nodes Nodes, svc *api.
 		return nil, err
 	}
 	files := &skep.ContainerFiles{Service: store.NameOf(svc), Slot: newest.Slot, From: from}
-	if down := operation.Unreachable(s, from); down != nil {
+	if down := transfer.Unreachable(s, from); down != nil {
 		files.LeftBehind = down.Error()
 	} else {
 		files.LeftBehind = needsUpgrade(s, from)
@@ -138,7 +138,7 @@ func howToCopyOut(s *store.Snapshot, files *skep.ContainerFiles) string {
 
 // needsUpgrade returns why the swarmd of a node cannot move files, or "".
 func needsUpgrade(s *store.Snapshot, at *skep.MoveEndpoint) string {
-	machine, _ := operation.MachineOf(s, at) // one that is down has its last version
+	machine, _ := transfer.MachineOf(s, at) // one that is down has its last version
 	if version.ReleaseOf(machine.Swarmd.GetDescription().GetEngine().GetEngineVersion()) >= filesRelease {
 		return ""
 	}
@@ -299,12 +299,12 @@ func (mv *Mover) copyFiles(ctx context.Context, s *store.Snapshot, m *skep.Volum
 			return nil, err
 		}
 	}
-	to, _ := operation.MachineOf(s, m.To) // the request fails if it is down
+	to, _ := transfer.MachineOf(s, m.To) // the request fails if it is down
 	for _, files := range all {
 		if files.LeftBehind != "" {
 			continue
 		}
-		from, _ := operation.MachineOf(s, files.From)
+		from, _ := transfer.MachineOf(s, files.From)
 		t, _ := s.Tasks.Get(files.TaskId)
 		request := func(action skep.NodeMoveRequest_Action) *skep.NodeMoveRequest {
 			return &skep.NodeMoveRequest{Action: action, MoveId: m.Id, TaskIds: []string{t.Id}, MountTargets: mountTargets(t)}
@@ -335,7 +335,7 @@ func (mv *Mover) checkNotRemoved(ctx context.Context, s *store.Snapshot, planned
 }
 
 // undelivered waits for the new tasks of m to get their files.
-func undelivered(s *store.Snapshot, m *skep.VolumeMove) (first operation.Wait) {
+func undelivered(s *store.Snapshot, m *skep.VolumeMove) (first transfer.Wait) {
 	for _, files := range m.ContainerFiles {
 		delivery, heir := keptfiles.DeliveryOf(s, files)
 		source, _ := s.Tasks.Get(files.TaskId)
@@ -349,14 +349,14 @@ func undelivered(s *store.Snapshot, m *skep.VolumeMove) (first operation.Wait) {
 			if reason := state.KeptFilesOf(heir).Reason; reason != "" {
 				text += " (" + reason + ")"
 			}
-			return operation.Wait{Text: text + ": " + remedy, Failing: true}
+			return transfer.Wait{Text: text + ": " + remedy, Failing: true}
 		}
 		if state.StackStopped(svc.Spec) { // the destination keeps them until it starts
 			continue
 		}
 		if !getsNextTask(s, svc, files.Slot) {
 			text := replicaName(files) + " was stopped before it had got the files outside its volumes: start it within a day"
-			return operation.Wait{Text: text, Failing: true}
+			return transfer.Wait{Text: text, Failing: true}
 		}
 		if first.Text == "" {
 			first.Text = replicaName(files) + " has not got the files outside its volumes"

@@ -12,10 +12,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/version"
-	"skep/internal/volumes/operation"
 	"skep/store"
 	"skep/store/collection"
 )
@@ -203,7 +203,7 @@ func TestASecondMoveTakesTheFilesOfAServiceThatHasNotStarted(t *testing.T) {
 func TestAMoveSucceedsOnlyWithTheFiles(t *testing.T) {
 	t.Parallel()
 	m := &skep.VolumeMove{ContainerFiles: []*skep.ContainerFiles{{Service: "web", Slot: 1, TaskId: "web-a", From: &skep.MoveEndpoint{Hostname: "a"}}}}
-	for files, want := range map[state.FilesState]operation.Wait{
+	for files, want := range map[state.FilesState]transfer.Wait{
 		state.FilesReceived:   {},
 		state.FilesAwaited:    {Text: "web.1 has not got the files"},
 		state.FilesLeftBehind: {Text: "has started without the files outside its volumes (full): if it needs one of them, copy it", Failing: true},

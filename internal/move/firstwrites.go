@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/sys/version"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -46,7 +46,7 @@ func (mv *Mover) checkFirstWrites(ctx context.Context, s *store.Snapshot, m *ske
 // checkUnwritten returns an error unless a node has searched its provisional volumes to the end, and found no write.
 // For a report, it searches each only for a second.
 func (mv *Mover) checkUnwritten(ctx context.Context, s *store.Snapshot, at *skep.MoveEndpoint, volumes []*skep.MovedVolume) error {
-	machine, err := operation.MachineOf(s, at)
+	machine, err := transfer.MachineOf(s, at)
 	if err != nil {
 		return err
 	}

@@ -7,10 +7,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
 	"skep/internal/service/pin"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

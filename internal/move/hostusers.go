@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/mounts"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

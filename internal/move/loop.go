@@ -13,13 +13,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/placement"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/loop"
@@ -27,7 +27,7 @@ import (
 
 // Loop returns the loop that runs the moves. It must come before the scheduler.
 func (mv *Mover) Loop() loop.Any {
-	driver := &operation.Driver[*skep.VolumeMove]{
+	driver := &transfer.Driver[*skep.VolumeMove]{
 		Name:         "volume move",
 		Records:      collection.VolumeMoves(),
 		ResourceKind: state.VolumeMoveKind,
@@ -39,8 +39,8 @@ func (mv *Mover) Loop() loop.Any {
 		Needs:        needs,
 		End:          end,
 		Unstage:      func(m *skep.VolumeMove) { m.Staged = false },
-		Advance:      func(p *operation.Step[*skep.VolumeMove], m *skep.VolumeMove) { step{p}.advance(m) },
-		Idle:         func(p *operation.Step[*skep.VolumeMove]) { step{p}.idle() },
+		Advance:      func(p *transfer.Step[*skep.VolumeMove], m *skep.VolumeMove) { step{p}.advance(m) },
+		Idle:         func(p *transfer.Step[*skep.VolumeMove]) { step{p}.idle() },
 		WakesIdle:    mayShowForgottenMove,
 		Perform:      mv.perform,
 		Retries:      retries,
@@ -50,7 +50,7 @@ func (mv *Mover) Loop() loop.Any {
 
 // step is one call of the loop.
 type step struct {
-	*operation.Step[*skep.VolumeMove]
+	*transfer.Step[*skep.VolumeMove]
 }
 
 // sourcePatience is how long the tasks wait for the source to mark its copies as outdated. Its disk may be full.
@@ -89,9 +89,9 @@ func needs(m *skep.VolumeMove) []*skep.MoveEndpoint {
 
 func patience(m *skep.VolumeMove) time.Duration {
 	if m.Phase == skep.VolumeMove_COPYING || m.Phase == skep.VolumeMove_STARTING {
-		return operation.Patience
+		return transfer.Patience
 	}
-	return operation.StoppedPatience
+	return transfer.StoppedPatience
 }
 
 // advance changes m if its phase is over, and otherwise does what the phase requires.
@@ -164,7 +164,7 @@ func (p step) arrive(m *skep.VolumeMove, v *survey) {
 	}
 	waiting := arrival(v, m, &p.Deadlines)
 	failure, over := waiting.Over(&p.Deadlines, m.PhaseSince.AsTime())
-	switch _, unusable := operation.MachineOf(p.Snapshot, m.To); {
+	switch _, unusable := transfer.MachineOf(p.Snapshot, m.To); {
 	case waiting.Text != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
 	case waiting.Text == "" && m.Phase == skep.VolumeMove_CONFIRMING:
@@ -176,8 +176,8 @@ func (p step) arrive(m *skep.VolumeMove, v *survey) {
 }
 
 // arrival says what a move whose claims have moved waits for.
-func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
-	names := operation.MovedNames(m)
+func arrival(v *survey, m *skep.VolumeMove, d *transfer.Deadlines) transfer.Wait {
+	names := transfer.MovedNames(m)
 	for _, c := range claimsOn(v.claims, m.To.NodeId) {
 		if path.IsAbs(c.Volume) && takes(m, c.Volume) && slices.Contains(m.Services, c.Service) {
 			names = append(names, c.Volume)
@@ -186,12 +186,12 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wa
 	g := v.groupOf(m.To.NodeId, names...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
 		ofMove := slices.DeleteFunc(g.claims, func(c *skep.VolumeClaim) bool { return path.IsAbs(c.Volume) && !slices.Contains(m.Services, c.Service) })
-		return cmp.Or(operation.Unconfirmed(v.s, m.To, ofMove), unmarkedAtSource(v, m, d))
+		return cmp.Or(transfer.Unconfirmed(v.s, m.To, ofMove), unmarkedAtSource(v, m, d))
 	}
 	if len(m.HeldServices) > 0 {
-		return operation.Wait{Text: "service " + m.HeldServices[0] + " waits for those in its depends_on"}
+		return transfer.Wait{Text: "service " + m.HeldServices[0] + " waits for those in its depends_on"}
 	}
-	tasks := operation.Arrival{
+	tasks := transfer.Arrival{
 		To: m.To, Since: m.PhaseSince.AsTime(), Claims: g.claims, Services: m.Services,
 		Mounts: func(t *api.Task) bool {
 			svc, _ := v.s.Services.Get(t.GetServiceId())
@@ -203,14 +203,14 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wa
 
 // unmarkedAtSource waits for the source to note that its copies are outdated. A swarm that is restored there then waits
 // for the current copy.
-func unmarkedAtSource(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
+func unmarkedAtSource(v *survey, m *skep.VolumeMove, d *transfer.Deadlines) transfer.Wait {
 	if len(m.Volumes) == 0 || v.index.AllMovedCopiesMarked(m.From.NodeId) {
-		return operation.Wait{}
+		return transfer.Wait{}
 	}
-	if operation.Unreachable(v.s, m.From) != nil || d.Expired(m.PhaseSince.AsTime(), sourcePatience) {
-		return operation.Wait{}
+	if transfer.Unreachable(v.s, m.From) != nil || d.Expired(m.PhaseSince.AsTime(), sourcePatience) {
+		return transfer.Wait{}
 	}
-	return operation.Wait{Text: "node " + m.From.Hostname + " has not marked its copies as outdated"}
+	return transfer.Wait{Text: "node " + m.From.Hostname + " has not marked its copies as outdated"}
 }
 
 // tidy does what is left of a move that has ended.

@@ -8,15 +8,15 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/engine/olderengine"
 	"skep/internal/placement"
 	"skep/internal/service/depends"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -51,7 +51,7 @@ func (v *survey) leaving(m *skep.VolumeMove, services ...string) group {
 	if m.Stack != "" {
 		return v.stackGroup(m.Stack, m.From.NodeId, m.To.NodeId)
 	}
-	names := operation.MovedNames(m)
+	names := transfer.MovedNames(m)
 	for _, service := range slices.Concat(m.Services, services) {
 		names = append(names, tieOf(service))
 	}
@@ -73,7 +73,7 @@ func (v *survey) leaving(m *skep.VolumeMove, services ...string) group {
 // atSource returns what keeps g from leaving its node, whatever the destination.
 func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 	var obstacles []string
-	if _, unusable := operation.MachineOf(v.s, from); unusable != nil {
+	if _, unusable := transfer.MachineOf(v.s, from); unusable != nil {
 		return []string{unusable.Error()}
 	}
 	if len(g.claims) > maxClaims {
@@ -95,7 +95,7 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 			continue
 		}
 		for _, volume := range g.volumes {
-			if claims.MountsVolume(operation.NextTask(svc, 0), svc, volume) {
+			if claims.MountsVolume(transfer.NextTask(svc, 0), svc, volume) {
 				obstacles = append(obstacles, fmt.Sprintf("global service %s mounts volume %s on every node: "+
 					"remove that mount or the service for the move", store.NameOf(svc), volume))
 			}
@@ -135,7 +135,7 @@ func movedAlready(s *store.Snapshot, m *skep.VolumeMove) []string {
 
 // atDestination returns what keeps the group g of m from running on the destination.
 func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
-	machine, unusable := operation.MachineOf(v.s, m.To)
+	machine, unusable := transfer.MachineOf(v.s, m.To)
 	if unusable != nil {
 		return []string{unusable.Error()}
 	}
@@ -192,9 +192,9 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 				"cannot run on node %s: first deploy it with constraints that allow both nodes", store.NameOf(svc), host))
 		}
 	}
-	arriving := operation.Arriving(v.s, n.GetId(), v.moves, collection.VolumeRestores().All(v.s))
-	if svc := operation.WithoutRoom(v.s, machine, arriving, g.replicas(v.s, m)); svc != nil {
-		obstacles = append(obstacles, operation.NoRoom(host, svc)+": make room, or choose another node")
+	arriving := transfer.Arriving(v.s, n.GetId(), v.moves, collection.VolumeRestores().All(v.s))
+	if svc := transfer.WithoutRoom(v.s, machine, arriving, g.replicas(v.s, m)); svc != nil {
+		obstacles = append(obstacles, transfer.NoRoom(host, svc)+": make room, or choose another node")
 	}
 	return obstacles
 }
@@ -263,7 +263,7 @@ func (v *survey) changedUse(g group, m *skep.VolumeMove) string {
 		return fmt.Sprintf("a task on node %s uses its own volume of the same name", m.To.Hostname)
 	}
 	for _, volume := range g.volumes {
-		if !slices.Contains(operation.MovedNames(m), volume) && !takes(m, volume) {
+		if !slices.Contains(transfer.MovedNames(m), volume) && !takes(m, volume) {
 			return "its services now also use " + claims.DataName(volume)
 		}
 	}

@@ -8,15 +8,15 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/docker/loopback"
 	"skep/internal/placement"
 	"skep/internal/service/pin"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -96,7 +96,7 @@ func (g group) replicas(s *store.Snapshot, m *skep.VolumeMove) []*api.Task {
 			slots = append(slots, &skep.VolumeClaim{Service: store.NameOf(svc), Slot: t.Slot})
 		}
 	}
-	return operation.Replicas(s, slots)
+	return transfer.Replicas(s, slots)
 }
 
 // portObstacles returns why a machine could not serve the loopback ports of svc.
@@ -131,7 +131,7 @@ func portWarnings(s *store.Snapshot, m *skep.VolumeMove) []string {
 }
 
 // unreplaced waits for the orchestrator to replace the tasks that m or its change of pin has stopped.
-func unreplaced(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
+func unreplaced(s *store.Snapshot, m *skep.VolumeMove) transfer.Wait {
 	for _, svc := range (group{services: m.Services}).existing(s) {
 		if model.Job(svc.Spec) || state.StackStopped(svc.Spec) {
 			continue
@@ -143,15 +143,15 @@ func unreplaced(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 		for _, t := range newest {
 			stopped := state.StoppedForData(t) && (m.CarriesServices || pin.Node(t.Spec) == m.From.NodeId)
 			if stopped && t.DesiredState != api.TaskState_REMOVE {
-				return operation.Wait{Text: "service " + store.NameOf(svc) + " has no new task yet"}
+				return transfer.Wait{Text: "service " + store.NameOf(svc) + " has no new task yet"}
 			}
 		}
 	}
-	return operation.Wait{}
+	return transfer.Wait{}
 }
 
 // closedPorts waits for the destination of m to open the loopback ports of the services that run there.
-func closedPorts(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
+func closedPorts(s *store.Snapshot, m *skep.VolumeMove) transfer.Wait {
 	to, _ := s.Nodes.Get(m.To.NodeId)
 	machine := pair.MachineOf(s.Nodes.Get, to)
 	for t := range s.TasksOn(m.To.NodeId) {
@@ -161,10 +161,10 @@ func closedPorts(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
 		if len(ports) > 0 && wanted(t) && slices.Contains(m.Services, name) && !machine.OpenPorts().Has(name, ports) {
 			taken := loopback.PortsError(machine.Problem()).About(name)
 			text := fmt.Sprintf("node %s has not opened the loopback ports of service %s", m.To.Hostname, name)
-			return operation.Wait{Text: cmp.Or(taken, text), Failing: taken != ""}
+			return transfer.Wait{Text: cmp.Or(taken, text), Failing: taken != ""}
 		}
 	}
-	return operation.Wait{}
+	return transfer.Wait{}
 }
 
 // takePinnedAlong adds the services that have a pin but no data to the moves of a drain, which would otherwise stop them.

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/manager/scheduler"
 	"skep/store"
 )
@@ -28,7 +28,7 @@ type refusal struct {
 // place adds the move of g to the first destination that can take it.
 func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) refusal {
 	obstacles := p.atSource(g, from)
-	if busy := operation.Busy(p.s, g.volumes...); busy != nil {
+	if busy := transfer.Busy(p.s, g.volumes...); busy != nil {
 		obstacles = append(obstacles, busy.Error())
 	} else {
 		obstacles = append(obstacles, movedAlready(p.s, &skep.VolumeMove{Services: g.services, CarriesServices: p.carries})...)
@@ -84,7 +84,7 @@ func (p *planner) placeOn(ctx context.Context, g group, from, to *skep.MoveEndpo
 			ReplacesId: p.replaceable(v.Volume.Name, to),
 		})
 	}
-	if _, unusable := operation.MachineOf(p.s, to); unusable != nil {
+	if _, unusable := transfer.MachineOf(p.s, to); unusable != nil {
 		return refusal{obstacles: []string{unusable.Error()}}
 	}
 	if tied := p.ofOtherStacks(g, m); len(tied) > 0 {
@@ -157,8 +157,8 @@ func (p *planner) warnOfPaths(g group, m *skep.VolumeMove, paths *pathPlan) {
 // sameNameInPlan returns an obstacle if another planned move brings data of the same name to the destination of m.
 func (p *planner) sameNameInPlan(m *skep.VolumeMove) []string {
 	for _, other := range p.plan.Moves {
-		for _, name := range operation.MovedNames(m) {
-			if other.To.NodeId == m.To.NodeId && (slices.Contains(operation.MovedNames(other), name) || takes(other, name)) {
+		for _, name := range transfer.MovedNames(m) {
+			if other.To.NodeId == m.To.NodeId && (slices.Contains(transfer.MovedNames(other), name) || takes(other, name)) {
 				return []string{fmt.Sprintf("%s would come to node %s twice, from node %s and from node %s: move the services one by one",
 					claims.DataName(name), m.To.Hostname, other.From.Hostname, m.From.Hostname)}
 			}

@@ -10,8 +10,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/data/claims"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

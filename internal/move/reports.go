@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/store"
 )
 
@@ -35,7 +35,7 @@ func reportIsLate(s *store.Snapshot, r *skep.PlanVolumeMovesRequest) bool {
 		switch {
 		case c.Volume != r.GetVolume() && !drained && !ofStack, !claims.StateOf(c).Places():
 		case path.IsAbs(c.Volume), x.Volume(c.NodeId, c.Volume).GetDefined(): // these never get an ID
-		case operation.Unreachable(s, &skep.MoveEndpoint{NodeId: c.NodeId}) != nil:
+		case transfer.Unreachable(s, &skep.MoveEndpoint{NodeId: c.NodeId}) != nil:
 		case c.VolumeId == "", x.Inventory(c.NodeId).GetError() != "":
 			return true
 		}

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/transfer"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -78,7 +78,7 @@ func (s *Server) StartVolumeMoves(ctx context.Context, r *skep.StartVolumeMovesR
 			}
 		}
 		for _, m := range plan.Moves {
-			if busy := operation.Busy(tx.Snapshot, operation.MovedNames(m)...); busy != nil {
+			if busy := transfer.Busy(tx.Snapshot, transfer.MovedNames(m)...); busy != nil {
 				return model.Errorf(model.Precondition, "nothing was moved: %w", busy)
 			}
 			if reason := newSurvey(tx.Snapshot).against(m); reason != "" {
@@ -111,19 +111,19 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 	snapshot := s.Store.Read()
 	moves := collection.VolumeMoves().All(snapshot)
 	slices.SortFunc(moves, func(a, b *skep.VolumeMove) int {
-		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(operation.MovedNames(a), operation.MovedNames(b)))
+		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(transfer.MovedNames(a), transfer.MovedNames(b)))
 	})
 	for _, m := range moves {
 		if m.Moved {
 			m.Warnings = portWarnings(snapshot, m)
 		}
-		switch down := operation.Unreachable(snapshot, needs(m)...); {
+		switch down := transfer.Unreachable(snapshot, needs(m)...); {
 		case ended(m):
 		case down != nil:
 			s.Mover.addProgress(m)
 			m.Waiting = down.Error()
 		case m.Moved:
-			m.Waiting = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()}).Text
+			m.Waiting = arrival(newSurvey(snapshot), m, &transfer.Deadlines{Now: s.Now()}).Text
 		case m.Phase == skep.VolumeMove_COPYING && m.PhaseDone:
 			m.Waiting = newSurvey(snapshot).awaitedBeforeStop(m)
 		case m.Phase == skep.VolumeMove_STOPPING:
@@ -150,7 +150,7 @@ func (s *Server) CancelVolumeMove(ctx context.Context, r *skep.CancelVolumeMoveR
 		response.Move = nil
 		for _, m := range collection.VolumeMoves().All(tx.Snapshot) {
 			_, names := subjects(m)
-			if ended(m) || !slices.Contains(append(names, operation.MovedNames(m)...), r.GetVolume()) {
+			if ended(m) || !slices.Contains(append(names, transfer.MovedNames(m)...), r.GetVolume()) {
 				continue
 			}
 			if m.Moved {
@@ -195,5 +195,5 @@ func subjects(m *skep.VolumeMove) (noun string, names []string) {
 	case len(m.GetVolumes()) == 0 || len(foldersIn(m)) > 0:
 		return "service", slices.Clone(m.GetServices())
 	}
-	return "volume", operation.MovedNames(m)
+	return "volume", transfer.MovedNames(m)
 }

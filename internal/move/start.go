@@ -10,11 +10,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/placement"
 	"skep/internal/service/describe"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -110,12 +110,12 @@ func (p step) hasWaitedEnough(moves []*skep.VolumeMove) bool {
 }
 
 // strayed reports a single service of m that has started on another node than the destination.
-func strayed(s *store.Snapshot, m *skep.VolumeMove) operation.Wait {
+func strayed(s *store.Snapshot, m *skep.VolumeMove) transfer.Wait {
 	for _, t := range carriedTasks(s, m) {
 		if n, _ := s.Nodes.Get(t.NodeId); wanted(t) {
 			text := fmt.Sprintf("%s is on node %s, because node %s could not run it", describe.TaskName(t), state.NodeName(n), m.To.Hostname)
-			return operation.Wait{Text: text, Failing: true}
+			return transfer.Wait{Text: text, Failing: true}
 		}
 	}
-	return operation.Wait{}
+	return transfer.Wait{}
 }

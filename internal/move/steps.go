@@ -12,12 +12,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/service/describe"
 	"skep/internal/service/pin"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -64,7 +64,7 @@ func (v *survey) awaitedBeforeStop(m *skep.VolumeMove) string {
 		if !o.PhaseDone {
 			return "the data of " + Summary(o) + " on node " + o.From.Hostname + " is still being copied"
 		}
-		if down := operation.Unreachable(v.s, needs(o)...); down != nil {
+		if down := transfer.Unreachable(v.s, needs(o)...); down != nil {
 			return down.Error()
 		}
 		if work := unfinishedWork(v.s, o); work != "" {

@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -44,15 +44,15 @@ type Mover struct {
 	// Current returns the state of the swarm with the reports that the nodes give now.
 	Current func(context.Context) (*store.Snapshot, error)
 
-	tracker operation.Tracker
+	tracker transfer.Tracker
 }
 
-func (mv *Mover) note(m *skep.VolumeMove, change func(*operation.Progress)) {
+func (mv *Mover) note(m *skep.VolumeMove, change func(*transfer.Progress)) {
 	mv.tracker.Note(m.Id, m.Phase.String(), change)
 }
 
 func retries(m *skep.VolumeMove, failure error, attempts int) bool {
-	return ended(m) || !operation.Lasting(failure) && attempts < maxAttempts
+	return ended(m) || !transfer.Lasting(failure) && attempts < maxAttempts
 }
 
 // perform has the nodes do their part of the phase of m.
@@ -90,7 +90,7 @@ func (mv *Mover) verify(ctx context.Context, s *store.Snapshot, m *skep.VolumeMo
 
 // clean removes what a move that has ended has left on its destination.
 func (mv *Mover) clean(ctx context.Context, s *store.Snapshot, m *skep.VolumeMove) (func(*skep.VolumeMove), error) {
-	if _, unusable := operation.MachineOf(s, m.To); unusable != nil {
+	if _, unusable := transfer.MachineOf(s, m.To); unusable != nil {
 		return nil, unusable
 	}
 	if lost := mv.lostAtSource(ctx, s, m); lost != "" {
@@ -159,10 +159,10 @@ func abandoned(s *store.Snapshot, m *skep.VolumeMove) []*skep.MovedVolume {
 func (mv *Mover) copyLive(ctx context.Context, s *store.Snapshot, m *skep.VolumeMove) error {
 	pull := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_PULL}
 	for _, svc := range (group{services: m.Services}).existing(s) {
-		t := operation.NextTask(svc, 0)
+		t := transfer.NextTask(svc, 0)
 		pull.Images = append(pull.Images, &skep.MoveImage{Reference: t.Spec.GetContainer().GetImage(), RegistryAuth: mv.Login(ctx, s, t)})
 	}
-	mv.note(m, func(p *operation.Progress) { p.Waiting = "node " + m.To.Hostname + " is pulling the images" })
+	mv.note(m, func(p *transfer.Progress) { p.Waiting = "node " + m.To.Hostname + " is pulling the images" })
 	if _, err := ask(ctx, s, mv.Nodes, m.To, pull); err != nil {
 		return err
 	}
@@ -177,19 +177,19 @@ func (mv *Mover) copyLive(ctx context.Context, s *store.Snapshot, m *skep.Volume
 
 // pass brings the copies of all volumes up to date, and returns the bytes that differed.
 func (mv *Mover) pass(ctx context.Context, s *store.Snapshot, m *skep.VolumeMove, last bool) (sent uint64, _ error) {
-	from, unusable := operation.MachineOf(s, m.From)
-	to, other := operation.MachineOf(s, m.To)
+	from, unusable := transfer.MachineOf(s, m.From)
+	to, other := transfer.MachineOf(s, m.To)
 	if unusable != nil || other != nil {
 		return 0, model.Errorf(model.Unavailable, "a node is down") // the loop waits for it, or gives the move up
 	}
-	mv.note(m, func(p *operation.Progress) { p.PassBegan, p.DoneBytes, p.Waiting = time.Now(), 0, "" })
+	mv.note(m, func(p *transfer.Progress) { p.PassBegan, p.DoneBytes, p.Waiting = time.Now(), 0, "" })
 	var before uint64
 	for _, v := range m.Volumes {
 		request := func(action skep.NodeMoveRequest_Action) *skep.NodeMoveRequest {
 			return &skep.NodeMoveRequest{Action: action, MoveId: m.Id, Volumes: []*skep.MovedVolume{v}, LastPass: last}
 		}
 		advanced := func(bytes uint64) {
-			mv.note(m, func(p *operation.Progress) {
+			mv.note(m, func(p *transfer.Progress) {
 				if p.DoneBytes != before+bytes {
 					p.DoneBytes, p.AdvancedAt = before+bytes, time.Now()
 				}
@@ -209,5 +209,5 @@ func ask(
 	ctx context.Context, s *store.Snapshot, nodes Nodes, at *skep.MoveEndpoint, request *skep.NodeMoveRequest,
 ) (*skep.NodeMoveReply, error) {
 	message := &skep.ManagerMessage{Message: &skep.ManagerMessage_Move{Move: request}}
-	return operation.Ask(ctx, s, nodes.Ask, at, message, (*skep.NodeMessage).GetMove)
+	return transfer.Ask(ctx, s, nodes.Ask, at, message, (*skep.NodeMessage).GetMove)
 }

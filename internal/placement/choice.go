@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

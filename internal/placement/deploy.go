@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/service/fit"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

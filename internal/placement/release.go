@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/store"
 	"skep/store/collection"
 )

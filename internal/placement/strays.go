@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
 	"skep/store"
 )
 

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/loop/looptest"

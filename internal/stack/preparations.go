@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
-	"skep/internal/volumes/claims"
 )
 
 // preparations serves Preparations.

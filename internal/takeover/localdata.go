@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
 	"skep/internal/placement"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

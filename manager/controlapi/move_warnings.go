@@ -7,11 +7,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/sites/site"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -8,12 +8,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
 	"skep/internal/service/completion"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
 )

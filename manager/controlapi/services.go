@@ -6,12 +6,12 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/data/mounts"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/ingress"
 	"skep/internal/docker/logins"
 	"skep/internal/service/completion"
 	"skep/internal/state"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 )

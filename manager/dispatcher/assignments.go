@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/api"
-	"skep/internal/volumes/inventory"
+	"skep/internal/data/inventory"
 	"skep/manager/assignments"
 	"skep/model"
 	"skep/store"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/data/copiedfiles"
+	"skep/internal/data/hostname"
 	"skep/internal/engine/olderengine"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims/hostname"
-	"skep/internal/volumes/copies"
 	"skep/internal/workload/ownnames"
 	"skep/internal/workload/startcheck"
 	"skep/model"
@@ -136,7 +136,7 @@ func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessag
 		for _, change := range message.GetChanges() {
 			if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok {
 				item.Task = startcheck.Apply(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
-				item.Task = olderengine.Adapt(node, copies.MountLive(item.Task))
+				item.Task = olderengine.Adapt(node, copiedfiles.MountLive(item.Task))
 			}
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

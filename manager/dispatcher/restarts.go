@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/docker/endedtasks"
+	"skep/internal/data/fencing"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -24,7 +24,7 @@ func (d *Dispatcher) noteEngineRestart(ctx context.Context, nodeID string, reque
 	if err := d.endStopping(ctx, node); err != nil {
 		return err
 	}
-	if err := endedtasks.EndHoldsAfterRestart(ctx, d.store, nodeID); err != nil {
+	if err := fencing.EndHoldsAfterRestart(ctx, d.store, nodeID); err != nil {
 		return err
 	}
 	var started []string

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/endedtasks"
+	"skep/internal/data/fencing"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/service/converge"
 	"skep/internal/sites/readiness"
@@ -93,7 +93,7 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 			if task == nil {
 				continue
 			}
-			endedtasks.NoteEnd(tx.Snapshot, old, task)
+			fencing.NoteEnd(tx.Snapshot, old, task)
 			markRoutineExit(tx.Snapshot, converge.Exit{Before: old, After: task, Check: checks[old.GetId()]})
 			if err := tx.Update(task); err != nil {
 				return err

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/sites/verdict"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 // imageCheckInterval is assumed for the check of an image. No manager can see its interval, so this one is short.

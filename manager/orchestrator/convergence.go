@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

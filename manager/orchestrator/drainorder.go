@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/service/depends"
 	"skep/internal/service/stopdelay"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

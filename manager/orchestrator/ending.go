@@ -75,7 +75,7 @@ func endingOf(svc *api.Service, t *api.Task) ending {
 		return ending{kind: endStackStopped, interrupted: true, alwaysReplaced: true}
 	case state.StopDeviceReturned, state.StopOwnerEnded, state.StopRestartedFromOutside: // a one-off task must not run twice
 		return ending{kind: endEvicted, interrupted: true, alwaysReplaced: !state.IsOneOff(svc.GetSpec())}
-	case state.StopFromOutside: // its replacement waits until the hold is over; see package endedtasks
+	case state.StopFromOutside: // its replacement waits until the hold is over; see package fencing
 		return ending{kind: endEvicted, interrupted: true, alwaysReplaced: true}
 	case state.StopUpdated, state.StopRolledBack:
 		return ending{kind: endStoppedByUpdate, interrupted: true}

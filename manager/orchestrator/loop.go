@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/service/completion"
 	"skep/internal/service/depends"
 	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/loop"

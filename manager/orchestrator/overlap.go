@@ -6,11 +6,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

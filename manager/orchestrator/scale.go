@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/model"
 )
 

@@ -188,7 +188,7 @@ func (p *planner) stopping(t *api.Task) bool { return !wanted(t) && !p.stopped(t
 // inTheWay reports whether the next task in the slot of t must wait for it.
 func (p *planner) inTheWay(t *api.Task) bool { return p.stopping(t) || p.containerBlocksSlot(t) }
 
-// containerBlocksSlot reports whether t has ended, but its container runs again or could still be started. See package endedtasks.
+// containerBlocksSlot reports whether t has ended, but its container runs again or could still be started. See package fencing.
 func (p *planner) containerBlocksSlot(t *api.Task) bool {
 	c := state.EndedContainerOf(t)
 	if !c.BlocksSlot {

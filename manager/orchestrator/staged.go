@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -2,8 +2,8 @@ package orchestrator
 
 import (
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/data/imagevolume"
 	"skep/internal/service/fit"
 	"skep/internal/service/stopdelay"
 	"skep/internal/state"
-	"skep/internal/volumes/imagevolume"
 	"skep/model"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/data/claims"
+	"skep/internal/data/hostname"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/claims/hostname"
 	"skep/model"
 	"skep/store"
 )

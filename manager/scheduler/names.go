@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"skep/api"
-	"skep/internal/volumes/claims/hostname"
+	"skep/internal/data/hostname"
 	"skep/internal/workload/ownnames"
 	"skep/model"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // avoidOutdated changes r if it could lead t to an outdated copy of another slot's data. The task then goes to the

@@ -2,8 +2,8 @@ package scheduler
 
 import (
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

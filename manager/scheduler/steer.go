@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/service/fit"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

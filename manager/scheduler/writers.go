@@ -2,9 +2,9 @@ package scheduler
 
 import (
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

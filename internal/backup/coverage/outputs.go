@@ -14,10 +14,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

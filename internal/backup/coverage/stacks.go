@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/store"
 	"skep/store/collection"
 )

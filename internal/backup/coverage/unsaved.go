@@ -10,10 +10,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
 )

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/store"
 )
 

@@ -8,11 +8,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -36,7 +36,7 @@ func (p *planner) planAll() {
 	}
 	for _, r := range collection.VolumeRestores().All(p.s) {
 		if !ended(r) && !r.Beside { // its data no longer counts as lost, but it may yet fail
-			p.refuse(operation.Busy(p.s, operation.RestoredNames(r)...))
+			p.refuse(transfer.Busy(p.s, transfer.RestoredNames(r)...))
 		}
 	}
 }

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -76,7 +76,7 @@ func (c *choice) requestedNode() (*api.Node, error) {
 		return nil, fmt.Errorf("node %.80q was not found", c.request.To)
 	}
 	n = pair.MachineOf(c.s.Nodes.Get, n).Engine
-	if _, err := operation.MachineOf(c.s, endpointOf(n)); err != nil || c.beside {
+	if _, err := transfer.MachineOf(c.s, endpointOf(n)); err != nil || c.beside {
 		return n, err
 	}
 	// A node on which the services cannot start is accepted only as a last resort.
@@ -89,7 +89,7 @@ func (c *choice) requestedNode() (*api.Node, error) {
 		return nil, err
 	}
 	if svc := c.withoutRoom(c.group, n); svc != nil && hasAlternative(c.fits) {
-		return nil, fmt.Errorf("%s: make room, or choose another node", operation.NoRoom(state.NodeName(n), svc))
+		return nil, fmt.Errorf("%s: make room, or choose another node", transfer.NoRoom(state.NodeName(n), svc))
 	}
 	return n, nil
 }
@@ -102,7 +102,7 @@ func (c *choice) nodeWithRestOfReplica() (*api.Node, error) {
 }
 
 func (c *choice) homeUnlessLost() (*api.Node, error) {
-	_, err := operation.MachineOf(c.s, endpointOf(c.home))
+	_, err := transfer.MachineOf(c.s, endpointOf(c.home))
 	switch {
 	case err == nil:
 		return c.home, nil
@@ -156,7 +156,7 @@ func (c *choice) checkServices(n *api.Node) error {
 	}
 	c.warnOfHostUses(n)
 	if svc := c.withoutRoom(c.group, n); svc != nil {
-		c.warn("%s, which will wait until you make room", operation.NoRoom(name, svc))
+		c.warn("%s, which will wait until you make room", transfer.NoRoom(name, svc))
 	}
 	return nil
 }

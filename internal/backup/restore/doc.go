@@ -2,7 +2,7 @@
 //
 //	FETCHING → STOPPING → EXCHANGING ─claims move→ PINNING → CONFIRMING → STARTING → ENDED
 //
-// Package operation drives the phases. loop.go has one method for each, and phase.go has the transitions.
+// Package transfer drives the phases. loop.go has one method for each, and phase.go has the transitions.
 //
 // # Guarantees
 //

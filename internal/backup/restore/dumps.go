@@ -12,8 +12,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 // planLoads adds to r the dumps that a restore of a group loads. It returns the snapshot for each volume that they

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/restore"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

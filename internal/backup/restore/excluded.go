@@ -7,10 +7,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/service/pin"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 )
 
@@ -54,7 +54,7 @@ func (p *planner) awaitsExcluded(index *claims.Index, c *skep.VolumeClaim) bool 
 		return false
 	}
 	svc, _ := p.s.Services.Named(c.Service)
-	return slices.ContainsFunc(index.Homes(p.s, operation.NextTask(svc, c.Slot)), func(h claims.Home) bool {
+	return slices.ContainsFunc(index.Homes(p.s, transfer.NextTask(svc, c.Slot)), func(h claims.Home) bool {
 		return h.Held && claims.Same(h.Claim, c)
 	})
 }

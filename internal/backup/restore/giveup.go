@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -47,7 +47,7 @@ func undoable(s *store.Snapshot, r *skep.VolumeRestore) bool {
 	}
 	return !slices.ContainsFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
 		leftEarlier := claims.StateOf(c).Left() && c.Since.AsTime().Before(began)
-		return c.NodeId == r.To.NodeId && slices.Contains(operation.RestoredNames(r), c.Volume) && !leftEarlier
+		return c.NodeId == r.To.NodeId && slices.Contains(transfer.RestoredNames(r), c.Volume) && !leftEarlier
 	})
 }
 
@@ -61,7 +61,7 @@ func cancel(s *store.Snapshot, r *skep.VolumeRestore, showsWarning bool, now tim
 		end(r, "it was cancelled", now)
 		return mixedStack(s, r), nil
 	}
-	_, unusable := operation.MachineOf(s, r.To)
+	_, unusable := transfer.MachineOf(s, r.To)
 	if unusable == nil && now.Sub(r.PhaseSince.AsTime()) < exchangeTimeout {
 		return "", model.Errorf(model.Precondition, "node %s is exchanging the data: wait for the restore to end, "+
 			"or cancel it once that node is down or has not answered for %v", r.To.Hostname, exchangeTimeout)

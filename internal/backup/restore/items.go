@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/model"
 	"skep/store"
 )
@@ -45,7 +45,7 @@ func displaced(s *store.Snapshot, r *skep.VolumeRestore) string {
 		case i == nil || i.Node.GetId() == r.To.NodeId:
 		default: // its services could not run with their data on two nodes
 			for _, o := range groupOf(items, i) {
-				if !o.Lost() && !slices.Contains(operation.RestoredNames(r), o.Name) {
+				if !o.Lost() && !slices.Contains(transfer.RestoredNames(r), o.Name) {
 					return fmt.Sprintf("its services now also use %s on node %s: run the restore again", coverage.Title(o.Name), o.Hostname)
 				}
 			}

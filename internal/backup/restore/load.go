@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/transfer"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/state"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -90,7 +90,7 @@ func (rs *Restorer) loadingService(ctx context.Context, r *skep.VolumeRestore, l
 }
 
 func (rs *Restorer) report(r *skep.VolumeRestore, text string) {
-	rs.tracker.Note(r.Id, r.Phase.String(), func(p *operation.Progress) { p.Waiting = text })
+	rs.tracker.Note(r.Id, r.Phase.String(), func(p *transfer.Progress) { p.Waiting = text })
 }
 
 // startJob replaces the job of an earlier attempt, and returns its task once that has a container.

@@ -9,11 +9,11 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/service/depends"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -22,7 +22,7 @@ import (
 
 // Loop returns the loop that runs the restores. It must come before the scheduler.
 func (rs *Restorer) Loop() loop.Any {
-	driver := &operation.Driver[*skep.VolumeRestore]{
+	driver := &transfer.Driver[*skep.VolumeRestore]{
 		Name:         "volume restore",
 		Records:      collection.VolumeRestores(),
 		ResourceKind: state.VolumeRestoreKind,
@@ -33,7 +33,7 @@ func (rs *Restorer) Loop() loop.Any {
 		Needs:        func(r *skep.VolumeRestore) []*skep.MoveEndpoint { return []*skep.MoveEndpoint{r.To} },
 		End:          end,
 		Unstage:      unstage,
-		Advance:      func(p *operation.Step[*skep.VolumeRestore], r *skep.VolumeRestore) { step{p}.advance(r) },
+		Advance:      func(p *transfer.Step[*skep.VolumeRestore], r *skep.VolumeRestore) { step{p}.advance(r) },
 		Perform:      rs.perform,
 		Retries:      retries,
 	}
@@ -42,7 +42,7 @@ func (rs *Restorer) Loop() loop.Any {
 
 // step is one call of the loop.
 type step struct {
-	*operation.Step[*skep.VolumeRestore]
+	*transfer.Step[*skep.VolumeRestore]
 }
 
 // advance changes r if its phase is over, and otherwise does what the phase requires.
@@ -54,7 +54,7 @@ func (p step) advance(r *skep.VolumeRestore) {
 		}
 		return
 	}
-	if !holdsTasks(r) && p.AwaitsNode(r, operation.Patience) {
+	if !holdsTasks(r) && p.AwaitsNode(r, transfer.Patience) {
 		return
 	}
 	if reason := p.against(r); reason != "" {
@@ -79,7 +79,7 @@ func (p step) advance(r *skep.VolumeRestore) {
 
 // against returns why r must be given up, or "".
 func (p step) against(r *skep.VolumeRestore) string {
-	_, unusable := operation.MachineOf(p.Snapshot, r.To)
+	_, unusable := transfer.MachineOf(p.Snapshot, r.To)
 	_, exists := p.Snapshot.Nodes.Get(r.To.NodeId)
 	exchanging := r.Phase == skep.VolumeRestore_EXCHANGING
 	if exchanging && inPlace(r) {
@@ -170,7 +170,7 @@ func (p step) whileConfirming(r *skep.VolumeRestore) {
 	}
 	waiting := arrival(p.Snapshot, r, &p.Deadlines)
 	if p.stop(r, readsOld) {
-		waiting = cmp.Or(waiting, operation.Wait{Text: "a task that reads the replaced data has not stopped"})
+		waiting = cmp.Or(waiting, transfer.Wait{Text: "a task that reads the replaced data has not stopped"})
 	}
 	switch {
 	case waiting.Text != "":
@@ -187,7 +187,7 @@ func (p step) whileStarting(r *skep.VolumeRestore) {
 	p.endOnceOver(r, arrival(p.Snapshot, r, &p.Deadlines))
 }
 
-func (p step) endOnceOver(r *skep.VolumeRestore, waiting operation.Wait) {
+func (p step) endOnceOver(r *skep.VolumeRestore, waiting transfer.Wait) {
 	if failure, over := waiting.Over(&p.Deadlines, r.PhaseSince.AsTime()); over {
 		end(r, failure, p.Now)
 	}
@@ -255,13 +255,13 @@ func (p step) moveClaims(r *skep.VolumeRestore) {
 }
 
 // arrival says what a restore in its last phases waits for.
-func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) operation.Wait {
-	claimed := operation.ClaimsOn(claims.List(s), r.To, operation.RestoredNames(r))
+func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *transfer.Deadlines) transfer.Wait {
+	claimed := transfer.ClaimsOn(claims.List(s), r.To, transfer.RestoredNames(r))
 	if r.Phase == skep.VolumeRestore_CONFIRMING {
 		toFolder := func(c *skep.VolumeClaim) bool { return path.IsAbs(c.Volume) } // a folder has no mark
-		return operation.Unconfirmed(s, r.To, slices.DeleteFunc(claimed, toFolder))
+		return transfer.Unconfirmed(s, r.To, slices.DeleteFunc(claimed, toFolder))
 	}
-	return operation.Arrival{
+	return transfer.Arrival{
 		To: r.To, Since: r.PhaseSince.AsTime(), Claims: claimed, Services: r.Services, Repairs: true,
 		Mounts: func(t *api.Task) bool { return claims.RestoredData(s, r, t) != "" },
 	}.Wait(s, d)

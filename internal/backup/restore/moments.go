@@ -11,9 +11,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/store"
 )
 
@@ -69,7 +69,7 @@ func (p *planner) warnOfRestOfStack() {
 	var names, services []string
 	stacks := map[string]bool{}
 	for _, r := range p.plan.Restores {
-		names, services = append(names, operation.RestoredNames(r)...), append(services, r.Services...)
+		names, services = append(names, transfer.RestoredNames(r)...), append(services, r.Services...)
 		stacks[stackOf(p.s, r.Services)] = p.request.Stack == ""
 	}
 	for _, i := range p.items {

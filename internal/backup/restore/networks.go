@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
 	"skep/internal/service/pin"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

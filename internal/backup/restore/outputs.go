@@ -8,9 +8,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 )
 
 // coveredElsewhere returns an error if the backup of an item, which may be nil, is an output that goes with other data

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // ownership says whether saved data belongs to removed services of the request's stack.

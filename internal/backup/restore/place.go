@@ -8,12 +8,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -24,7 +24,7 @@ func endpointOf(n *api.Node) *skep.MoveEndpoint {
 }
 
 func (p *planner) usable(n *api.Node) bool {
-	_, err := operation.MachineOf(p.s, endpointOf(n))
+	_, err := transfer.MachineOf(p.s, endpointOf(n))
 	return err == nil
 }
 
@@ -81,8 +81,8 @@ func (p *planner) withoutRoom(group []*coverage.Item, n *api.Node) *api.Service 
 		return nil
 	}
 	restores := append(collection.VolumeRestores().All(p.s), p.plan.Restores...)
-	arriving := operation.Arriving(p.s, n.GetId(), collection.VolumeMoves().All(p.s), restores)
-	return operation.WithoutRoom(p.s, pair.MachineOf(p.s.Nodes.Get, n), arriving, operation.Replicas(p.s, claimsOf(group)))
+	arriving := transfer.Arriving(p.s, n.GetId(), collection.VolumeMoves().All(p.s), restores)
+	return transfer.WithoutRoom(p.s, pair.MachineOf(p.s.Nodes.Get, n), arriving, transfer.Replicas(p.s, claimsOf(group)))
 }
 
 // collision returns an error if n has, or is about to get, other data with a name in the group.
@@ -92,7 +92,7 @@ func (p *planner) collision(group []*coverage.Item, n *api.Node) error {
 			return o.Name == i.Name && o.Node == n && o.Exempt() == "" && !slices.Contains(group, o)
 		})
 		gets := slices.ContainsFunc(p.plan.Restores, func(r *skep.VolumeRestore) bool {
-			return r.To.NodeId == n.GetId() && slices.Contains(operation.RestoredNames(r), i.Name)
+			return r.To.NodeId == n.GetId() && slices.Contains(transfer.RestoredNames(r), i.Name)
 		})
 		if has || gets {
 			return fmt.Errorf("node %s has its own %s: choose another node", state.NodeName(n), coverage.Title(i.Name))

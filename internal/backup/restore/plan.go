@@ -14,10 +14,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/sites/site"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/store"
 )
 
@@ -419,7 +419,7 @@ func (p *planner) leave(i *coverage.Item, others bool, why error) {
 }
 
 func (p *planner) add(r *skep.VolumeRestore) error {
-	if err := operation.Busy(p.s, operation.RestoredNames(r)...); err != nil {
+	if err := transfer.Busy(p.s, transfer.RestoredNames(r)...); err != nil {
 		return err
 	}
 	p.plan.Restores = append(p.plan.Restores, r)

@@ -13,8 +13,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
 	"skep/internal/backup/restore"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -13,10 +13,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -205,7 +205,7 @@ func (p *planner) writerOf(volume string) (*api.Service, *api.Mount) {
 func CheckWriters(s *store.Snapshot, restores []*skep.VolumeRestore) error {
 	x := claims.NewIndex(s)
 	for _, r := range restores {
-		for _, name := range operation.RestoredNames(r) {
+		for _, name := range transfer.RestoredNames(r) {
 			for _, c := range x.Volume(r.To.NodeId, name).GetOutsiders() {
 				if c.Writes {
 					return fmt.Errorf("container %s writes to %s: run 'docker stop %s' on node %s",

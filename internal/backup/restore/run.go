@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // upTo returns the snapshots of a run and of the earlier ones.

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // candidates holds the series of snapshots that a name has, one for each piece of data that it has stood for.

@@ -12,10 +12,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/sites/site"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -141,7 +141,7 @@ func (s *Server) StartVolumeRestores(ctx context.Context, r *skep.StartVolumeRes
 // Start stores the restores of a plan, which have been given IDs.
 func Start(tx *store.Tx, restores []*skep.VolumeRestore) error {
 	for _, r := range restores {
-		if err := operation.Busy(tx.Snapshot, operation.RestoredNames(r)...); err != nil {
+		if err := transfer.Busy(tx.Snapshot, transfer.RestoredNames(r)...); err != nil {
 			return model.Errorf(model.Precondition, "nothing was restored: %w", err)
 		}
 	}
@@ -161,7 +161,7 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 	snapshot := s.Store.Read()
 	restores := collection.VolumeRestores().All(snapshot)
 	slices.SortFunc(restores, func(a, b *skep.VolumeRestore) int {
-		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(operation.RestoredNames(a), operation.RestoredNames(b)))
+		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(transfer.RestoredNames(a), transfer.RestoredNames(b)))
 	})
 	for _, r := range restores {
 		r.Waiting, r.Warnings = s.waiting(snapshot, r), unstopped(snapshot, r)
@@ -183,7 +183,7 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 
 // waiting says what r waits for, if that is more than its phase says.
 func (s *Server) waiting(snapshot *store.Snapshot, r *skep.VolumeRestore) string {
-	_, unusable := operation.MachineOf(snapshot, r.To)
+	_, unusable := transfer.MachineOf(snapshot, r.To)
 	switch {
 	case !r.Staged:
 		return ""
@@ -196,7 +196,7 @@ func (s *Server) waiting(snapshot *store.Snapshot, r *skep.VolumeRestore) string
 	case awaitedPeer(snapshot, r) != nil:
 		return "waiting for the stack's other data on node " + awaitedPeer(snapshot, r).To.Hostname
 	case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
-		return arrival(snapshot, r, &operation.Deadlines{Now: s.Now()}).Text
+		return arrival(snapshot, r, &transfer.Deadlines{Now: s.Now()}).Text
 	}
 	return s.Restorer.tracker.Get(r.Id, r.Phase.String()).Waiting
 }

@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/store/revision"
 )
 

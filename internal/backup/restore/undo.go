@@ -7,9 +7,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/operation"
 	"skep/store/collection"
 )
 
@@ -76,12 +76,12 @@ func (p *planner) undo(earlier *skep.VolumeRestore) error {
 		return fmt.Errorf("the restore on node %s has not finished: see 'swarmctl volume restores'", earlier.To.Hostname)
 	}
 	if len(supersededBy(p.s, earlier)) > 0 {
-		if _, err := operation.MachineOf(p.s, earlier.From); err != nil {
+		if _, err := transfer.MachineOf(p.s, earlier.From); err != nil {
 			return fmt.Errorf("the undo needs the earlier data on node %s: %w", earlier.From.Hostname, err)
 		}
 		return p.planReturn(earlier)
 	}
-	if _, err := operation.MachineOf(p.s, earlier.To); err != nil {
+	if _, err := transfer.MachineOf(p.s, earlier.To); err != nil {
 		return err
 	}
 	r := &skep.VolumeRestore{To: earlier.To, Stack: earlier.Stack, Undoes: earlier.Id}

@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/model"
 	"skep/store"
 )
@@ -22,7 +22,7 @@ func supersededBy(s *store.Snapshot, r *skep.VolumeRestore) []*skep.VolumeClaim 
 	}
 	x := claims.NewIndex(s)
 	return slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
-		ofRestore := c.NodeId == r.From.NodeId && slices.Contains(operation.RestoredNames(r), c.Volume)
+		ofRestore := c.NodeId == r.From.NodeId && slices.Contains(transfer.RestoredNames(r), c.Volume)
 		at := x.CopyOf(s, c)
 		return !ofRestore || at.State != claims.SupersededByRestore || at.Node == nil || x.Gone(at)
 	})
@@ -33,7 +33,7 @@ func canReturn(s *store.Snapshot, r *skep.VolumeRestore) bool {
 	if len(supersededBy(s, r)) == 0 {
 		return false
 	}
-	_, unusable := operation.MachineOf(s, r.From)
+	_, unusable := transfer.MachineOf(s, r.From)
 	return unusable == nil
 }
 
@@ -85,7 +85,7 @@ func (rs *Restorer) checkFormerCopies(ctx context.Context, s *store.Snapshot, r 
 			request.Volumes = []*skep.MovedVolume{{Name: d.Name}}
 		}
 		message := &skep.ManagerMessage{Message: &skep.ManagerMessage_Move{Move: request}}
-		reply, err := operation.Ask(ctx, s, rs.Ask, r.To, message, (*skep.NodeMessage).GetMove)
+		reply, err := transfer.Ask(ctx, s, rs.Ask, r.To, message, (*skep.NodeMessage).GetMove)
 		if err != nil {
 			return err
 		}

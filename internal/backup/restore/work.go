@@ -6,8 +6,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
-	"skep/internal/volumes/operation"
 	"skep/store"
 	"skep/store/collection"
 	"skep/store/swarmds"
@@ -23,11 +23,11 @@ type Restorer struct {
 	// RevertedService returns a service as the running rollback of its stack is going to write it.
 	RevertedService func(ctx context.Context, stack, name string) (*api.Service, error)
 
-	tracker operation.Tracker
+	tracker transfer.Tracker
 }
 
 // retries repeats a failure that may pass until the loop gives the restore up.
-func retries(_ *skep.VolumeRestore, failure error, _ int) bool { return !operation.Lasting(failure) }
+func retries(_ *skep.VolumeRestore, failure error, _ int) bool { return !transfer.Lasting(failure) }
 
 // perform does the work of the phase of r.
 func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
@@ -56,7 +56,7 @@ func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.Volu
 func (rs *Restorer) clean(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
 	if undoable(s, r) {
 		reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_UNDO)
-		if refused := err != nil && operation.Lasting(err); !refused { // an older swarmd refuses too
+		if refused := err != nil && transfer.Lasting(err); !refused { // an older swarmd refuses too
 			return func(r *skep.VolumeRestore) {
 				r.AbandonedCopies = false
 				r.Replaced = reply.GetReplaced() // what could not be put back, because the volume is gone
@@ -94,5 +94,5 @@ func (rs *Restorer) send(
 		request.Repository = keys.GetRepository()
 	}
 	message := &skep.ManagerMessage{Message: &skep.ManagerMessage_Backup{Backup: request}}
-	return operation.Ask(ctx, s, rs.Ask, r.To, message, (*skep.NodeMessage).GetBackup)
+	return transfer.Ask(ctx, s, rs.Ask, r.To, message, (*skep.NodeMessage).GetBackup)
 }

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/volumes/operation"
+	"skep/internal/data/transfer"
 	"skep/store"
 )
 
@@ -27,7 +27,7 @@ func (l *Leader) maintain(
 	}
 	wanted := func(s *store.Snapshot) bool {
 		current, _ := Keys(s)
-		return proto.Equal(current, keys) && !operation.Restoring(s) && !withdrawalGoesFirst(coverage.Plan(s))
+		return proto.Equal(current, keys) && !transfer.Restoring(s) && !withdrawalGoesFirst(coverage.Plan(s))
 	}
 	failure := l.while(ctx, wanted, func(ctx context.Context) error {
 		h, err := l.verifyWriter(ctx, wanted)

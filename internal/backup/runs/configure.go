@@ -17,9 +17,9 @@ import (
 	"skep/internal/backup/backupkey"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -103,7 +103,7 @@ func (l *Leader) planFor(s *store.Snapshot, r *skep.ConfigureBackupsRequest) (_ 
 		switch {
 		case running(plan) != nil:
 			return nil, false, model.Errorf(model.Precondition, "a backup is running: wait for it, or run 'swarmctl backup stop'")
-		case operation.Restoring(s):
+		case transfer.Restoring(s):
 			return nil, false, errRestoring
 		}
 		plan = &skep.BackupPlan{

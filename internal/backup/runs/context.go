@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"

@@ -8,8 +8,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/operation"
+	"skep/internal/data/transfer"
 	"skep/store"
 	"skep/store/collection"
 )
@@ -103,7 +103,7 @@ func (r *runner) awaitStop(ctx context.Context) bool {
 	hasStopped := func(s *store.Snapshot) bool {
 		return coverage.UpdateBackupOfRun(coverage.Plan(s), r.number).GetWritersStopped()
 	}
-	waiting, stop := operation.While(ctx, r.Store, func(s *store.Snapshot) bool { return r.current(s) && !hasStopped(s) })
+	waiting, stop := transfer.While(ctx, r.Store, func(s *store.Snapshot) bool { return r.current(s) && !hasStopped(s) })
 	defer stop()
 	select {
 	case <-waiting.Done():

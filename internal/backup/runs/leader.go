@@ -17,9 +17,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/transfer"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -133,7 +133,7 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 	}
 	owed, nodeIsBack := owedRun(s, plan)
 	switch check := plan.CheckDue.AsTime(); {
-	case operation.Restoring(s):
+	case transfer.Restoring(s):
 	case nodeIsBack:
 		return now, l.repeat(ctx)
 	case withdrawalGoesFirst(plan):
@@ -232,7 +232,7 @@ var errInterrupted = errors.New("it was interrupted")
 func (l *Leader) while(ctx context.Context, wanted func(*store.Snapshot) bool, work func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	ctx, stop := operation.While(ctx, l.Store, wanted)
+	ctx, stop := transfer.While(ctx, l.Store, wanted)
 	defer stop()
 	switch err := work(ctx); {
 	case err == nil || ctx.Err() == nil:

@@ -13,8 +13,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/transfer"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -215,7 +215,7 @@ func (r *runner) noteDrop(stored, result *skep.DataBackup, now time.Time) {
 func (r *runner) applyRetention(ctx context.Context, keys *skep.BackupKeys, h restic.History, saved []string) error {
 	mayForget := func(s *store.Snapshot) bool { // a damaged repository needs every snapshot that it has
 		plan := coverage.Plan(s)
-		return r.current(s) && !operation.Restoring(s) && plan.GetCheckError() == "" && coverage.Damage(plan) == ""
+		return r.current(s) && !transfer.Restoring(s) && plan.GetCheckError() == "" && coverage.Damage(plan) == ""
 	}
 	s := r.Store.Read()
 	if !mayForget(s) {

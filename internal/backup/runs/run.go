@@ -15,10 +15,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -239,7 +239,7 @@ func (r *runner) save(ctx context.Context, b batch) ([]*skep.DataBackup, error) 
 	s, items, first := r.Store.Read(), b.items, b.items[0]
 	// A snapshot that goes on during an exchange would give other data the identity of this one.
 	steady := func(s *store.Snapshot) bool {
-		stopped := func(name string) bool { return operation.Stopped(s, name) }
+		stopped := func(name string) bool { return transfer.Stopped(s, name) }
 		return !slices.ContainsFunc(items, func(i *coverage.Item) bool { return slices.ContainsFunc(i.Reads(), stopped) })
 	}
 	request, err := r.requestFor(ctx, s, b)

@@ -9,8 +9,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -129,7 +129,7 @@ func checkNames(s *store.Snapshot, names []string) error {
 
 // disable deletes all that the swarm knows about the repository.
 func disable(tx *store.Tx) error {
-	if operation.Restoring(tx.Snapshot) {
+	if transfer.Restoring(tx.Snapshot) {
 		return errRestoring
 	}
 	return removeAll(tx, state.BackupKeysKind, state.BackupPlanKind, state.DataBackupKind)

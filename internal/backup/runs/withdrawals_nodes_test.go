@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/copiedfiles"
 	"skep/internal/engine/taskfiles"
 	"skep/internal/state"
-	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/model/template"
 	"skep/store"
@@ -47,7 +47,7 @@ func exchangeOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, error)
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())
 	data := template.New(t, template.NodeOf(node.GetId(), node.GetDescription()))
-	expanded, err := data.Container(copies.MountLive(t).GetSpec().GetContainer())
+	expanded, err := data.Container(copiedfiles.MountLive(t).GetSpec().GetContainer())
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/inventory"
 	"skep/internal/state"
-	"skep/internal/volumes/inventory"
 	"skep/model"
 	"skep/store"
 	"skep/store/swarmds"

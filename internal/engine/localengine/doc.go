@@ -4,5 +4,5 @@
 // container belongs to a task or to Compose, what it mounts, and where an image came from.
 //
 // It also holds what an engine had at one time, and keeps it for reuse until the engine's events show a change.
-// Package enginereport makes the listings, and package engineevents discards them.
+// Package inventorynode makes the listings, and package engineevents discards them.
 package localengine

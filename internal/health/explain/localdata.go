@@ -9,10 +9,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/manager/scheduler"
 	"skep/model"
 	"skep/store"
@@ -33,7 +33,7 @@ func explainLocalData(
 		e.Next = "wait; 'swarmctl volume restores' shows the progress"
 		if m := x.AwaitedMachine(s, t); m != nil && reason == m.Reason() {
 			e.Next = m.Advice(s)
-		} else if !operation.Restoring(s) {
+		} else if !transfer.Restoring(s) {
 			e.Next = "run 'swarmctl volume restore --all', which also says what to do about data that has no backup"
 		}
 		return true

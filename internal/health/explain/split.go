@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -80,16 +80,16 @@ func connected(all []*skep.VolumeClaim, first *skep.VolumeClaim) (side, rest []*
 
 // canTake reports whether n can run the replicas that have some claims.
 func canTake(s *store.Snapshot, n *api.Node, claimed []*skep.VolumeClaim) bool {
-	replicas := operation.Replicas(s, claimed)
+	replicas := transfer.Replicas(s, claimed)
 	unsuited := slices.ContainsFunc(replicas, func(t *api.Task) bool { return !model.Suits(n, t.Spec) })
-	return fit.Available(n) && !unsuited && operation.WithoutRoom(s, pair.MachineOf(s.Nodes.Get, n), nil, replicas) == nil
+	return fit.Available(n) && !unsuited && transfer.WithoutRoom(s, pair.MachineOf(s.Nodes.Get, n), nil, replicas) == nil
 }
 
 // scaleAround returns the arguments of "service scale" that stop the replicas with some claims, and those that start
 // them again. Each begins with a space. A scale-down keeps the lowest slots.
 func scaleAround(s *store.Snapshot, claimed []*skep.VolumeClaim) (down, up string) {
 	lowest := map[string]uint64{}
-	for _, t := range operation.Replicas(s, claimed) {
+	for _, t := range transfer.Replicas(s, claimed) {
 		lowest[t.ServiceId] = min(t.Slot, cmp.Or(lowest[t.ServiceId], t.Slot))
 	}
 	for _, id := range slices.Sorted(maps.Keys(lowest)) {

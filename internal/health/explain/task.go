@@ -12,12 +12,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/service/converge"
 	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 // explainWriter explains a task that waits for an earlier container to let go of its data. It returns false for other tasks.

@@ -6,10 +6,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
+	"skep/internal/data/claims"
 	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

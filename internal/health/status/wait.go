@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/endedtasks"
+	"skep/internal/data/claims"
+	"skep/internal/data/fencing"
 	"skep/internal/service/converge"
 	"skep/internal/service/describe"
 	"skep/internal/service/stopdelay"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/manager/orchestrator"
 	"skep/model"
 	"skep/store"
@@ -36,7 +36,7 @@ func waitOf(s *store.Snapshot, svc *api.Service) *skep.Wait {
 		return nil
 	}
 	w := &skep.Wait{Text: describe.TaskName(awaited) + ": " + waitText(awaited)}
-	if slices.ContainsFunc(orchestrator.Before(s, awaited), endedtasks.Held) {
+	if slices.ContainsFunc(orchestrator.Before(s, awaited), fencing.Held) {
 		w.Text = describe.TaskName(awaited) + ": it was stopped with 'docker stop', and waits for 'docker start' or 'swarmctl start'"
 		return w
 	}

@@ -12,10 +12,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/claims"
 	"skep/internal/docker/logins"
 	"skep/internal/images/autoupdate"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -10,11 +10,11 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
+	"skep/internal/data/inventory/composehistory"
+	"skep/internal/data/inventory/imagehistory"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/olderengine/olderenginenode"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/machine/composehistory"
-	"skep/internal/machine/imagehistory"
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
 	"skep/internal/state"

@@ -101,7 +101,7 @@ func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostC
 			continue // the agent has started it, and stops it with its grace period
 		}
 		if runs && slices.Contains(r.GetEnded(), id) && ranBefore(ctx, docker, c.ID) {
-			continue // a client of the engine has started it again, and package endedtasks decides what becomes of it
+			continue // a client of the engine has started it again, and package fencing decides what becomes of it
 		}
 		if runs {
 			_, err := docker.ContainerStop(ctx, c.ID, client.ContainerStopOptions{})

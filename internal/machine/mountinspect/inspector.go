@@ -13,9 +13,9 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/data/hostfolders"
 	"skep/internal/docker/declared"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/hostfolders"
 )
 
 // Inspector answers the leader's questions about the mounts of a deploy. All exported fields are required.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // searchTimeout ends the searches early enough for the rest of the reply to reach the leader.

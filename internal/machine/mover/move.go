@@ -18,12 +18,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/data/anonymous/anonymousnode"
+	"skep/internal/data/claims"
+	"skep/internal/data/inventory/volumerecord"
+	"skep/internal/data/mirror"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/volumesearch"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory/volumerecord"
-	"skep/internal/volumes/mirror"
 	"skep/model"
 )
 
@@ -145,7 +145,7 @@ func findVolume(ctx context.Context, e *localengine.Engine, name string) (*local
 	if v.Volume.Id, err = volumerecord.ID(vfs.OS(), v.dir); err != nil {
 		return nil, model.Errorf(model.Precondition, "swarmd cannot read %s: run it as root, on the engine's host: %w", v.dir, err)
 	}
-	if volumesearch.IsUnwritten(name, v.dir, time.Now().Add(searchTimeout)) {
+	if anonymousnode.IsUnwritten(name, v.dir, time.Now().Add(searchTimeout)) {
 		v.Empty = true // the service has run here before it had data
 		return v, nil
 	}

@@ -16,12 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/hostfolders"
+	"skep/internal/data/mirror"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/hostfolders"
 	"skep/internal/state"
 	"skep/internal/sys/mounttable"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mirror"
 	"skep/model"
 )
 

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/hostfolders"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskfiles"
-	"skep/internal/machine/hostfolders"
 	"skep/internal/machine/writablelayer"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
-	"skep/internal/machine/hostfolders"
+	"skep/internal/data/hostfolders"
 	"skep/model"
 )
 

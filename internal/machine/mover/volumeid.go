@@ -1,9 +1,9 @@
 package mover
 
 import (
+	"skep/internal/data/inventory/volumerecord"
 	"skep/internal/engine/localengine"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // EnsureVolumeID returns the ID of the engine's volume at mountpoint, and gives it one if it has none.

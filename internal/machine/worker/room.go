@@ -12,10 +12,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/mirror"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/mounttable"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mirror"
 )
 
 // spareBytes stays free on the disk after a restore.

@@ -16,10 +16,10 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
+	"skep/internal/data/inventory/volumerecord"
 	"skep/internal/state"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // maxPasses limits the restic processes that run at once during a pause.

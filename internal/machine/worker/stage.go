@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api/skep"
+	"skep/internal/data/mirror"
 	"skep/internal/sys/mounttable"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/mirror"
 )
 
 // stage is the directory in which one volume or folder is restored.

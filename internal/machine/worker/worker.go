@@ -18,8 +18,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/data/claims"
 	"skep/internal/engine/nodelink"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

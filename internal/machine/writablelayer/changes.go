@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // This file finds the files that a move takes along. It reads only names and sizes, so the container may be running.

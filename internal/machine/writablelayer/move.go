@@ -12,10 +12,10 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/nodelink"
 	"skep/internal/engine/taskfiles"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/api/skep"
+	"skep/internal/data/fencing/fencingnode"
 	"skep/internal/engine/localengine"
 	"skep/internal/machine/hiddencontainers"
-	"skep/internal/machine/taskguard"
 )
 
 // maxParallel bounds the hand-overs that run at the same time.
@@ -159,7 +159,7 @@ func (b *batch) lock(ctx context.Context, source *taskContainer) error {
 		return errRuns
 	}
 	// The lock only guards against a 'docker start' in the next moments. Its failure is no reason to lose the files.
-	_ = taskguard.Lock(ctx, b.docker, source.InspectResponse)
+	_ = fencingnode.Lock(ctx, b.docker, source.InspectResponse)
 	locked, err := b.docker.ContainerInspect(ctx, source.ID, client.ContainerInspectOptions{})
 	if err != nil {
 		return err

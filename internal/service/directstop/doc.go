@@ -4,8 +4,8 @@
 // service has none, and the waits add up along depends_on. So a stop, a restart, a move and a restore take these steps:
 //
 //  1. [Order] marks the task in the write that stops it. The dispatcher keeps the new desired state from the agent.
-//  2. Package endedtasks sends the order to swarmd, which stops the container with the task's signal and grace period.
+//  2. Package fencing sends the order to swarmd, which stops the container with the task's signal and grace period.
 //  3. The agent reports an ordinary exit. The dispatcher stores it as a shutdown, and only then tells the agent.
 //
-// Package endedtasks removes the mark if swarmd declines, gives no answer, or does not finish. The agent then stops the task.
+// Package fencing removes the mark if swarmd declines, gives no answer, or does not finish. The agent then stops the task.
 package directstop

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // DataMounts returns the volumes and folders to which a task can write.

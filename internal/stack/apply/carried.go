@@ -2,10 +2,10 @@ package apply
 
 import (
 	"skep/api"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -21,7 +21,7 @@ func (d *Deployment) keepCarriedVolumes(s *store.Snapshot, old *api.Service, spe
 		if !imagevolume.IsCarried(before) {
 			continue
 		}
-		if m := unnamed.MountAt(spec.Task, before.Target); m.GetSource() == before.Source {
+		if m := anonymous.MountAt(spec.Task, before.Target); m.GetSource() == before.Source {
 			imagevolume.MarkCarried(m)
 			continue
 		}

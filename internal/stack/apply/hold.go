@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
 	"skep/model"
 	"skep/store"
 )

@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/claims"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/placement"
 	"skep/internal/service/pin"
@@ -17,7 +18,6 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

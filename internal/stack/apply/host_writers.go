@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/access/volumes"
+	"skep/internal/data/claims"
+	"skep/internal/data/volumedefs"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -28,7 +28,7 @@ func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, sp
 				return err
 			}
 		}
-		if err := data.checkEarlierVersions(volumes.RemovedSpecs(s)); err != nil {
+		if err := data.checkEarlierVersions(volumedefs.RemovedSpecs(s)); err != nil {
 			return err
 		}
 	}
@@ -44,13 +44,13 @@ func (d *Deployment) checkForeignWriter(data hostData, other *api.Service) error
 		if data.writtenBy(sent.Spec) {
 			return nil // the admin accepts that it writes there
 		}
-		return data.checkEarlierVersions(volumes.RunningSpecs(data.snapshot, other))
+		return data.checkEarlierVersions(volumedefs.RunningSpecs(data.snapshot, other))
 	}
 	if user := data.userWritingThrough(other.Spec); user != "" {
 		return model.Errorf(model.Precondition, "service %s, which the user %s may have deployed, can write to its data in %.200s, "+
 			"and could gain its host settings that way; deploy the two together, or remove that service", name, user, data.mount.Source)
 	}
-	return data.checkEarlierVersions(volumes.PossibleSpecs(data.snapshot, other))
+	return data.checkEarlierVersions(volumedefs.PossibleSpecs(data.snapshot, other))
 }
 
 // hostData is a volume or folder of a service with host settings.
@@ -88,6 +88,6 @@ func (h hostData) userWritingThrough(spec *api.ServiceSpec) string {
 
 func (h hostData) writtenBy(spec *api.ServiceSpec) bool {
 	return slices.ContainsFunc(object.MountsOf(spec.GetTask()), func(m *api.Mount) bool {
-		return volumes.MayChange(m) && volumes.Overlap(h.snapshot, h.spec, h.mount, spec, m)
+		return volumedefs.MayChange(m) && volumedefs.Overlap(h.snapshot, h.spec, h.mount, spec, m)
 	})
 }

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/volumes/mounts"
 	"skep/store"
 	"skep/store/collection"
 )

@@ -11,13 +11,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -48,10 +48,10 @@ func (d *Deployment) keepsImageVolume(s *store.Snapshot, old *api.Service, spec 
 		return false
 	}
 	image, target := d.FactsOf(spec.Annotations.Name).GetImage(), path.Clean(m.Target)
-	if image != nil && !slices.Contains(unnamed.Paths(spec, image), target) {
+	if image != nil && !slices.Contains(anonymous.Paths(spec, image), target) {
 		return false
 	}
-	if !imagevolume.IsBuilt(m.Source) || unnamed.SameImage(old.Spec.Task, spec.Task) {
+	if !imagevolume.IsBuilt(m.Source) || anonymous.SameImage(old.Spec.Task, spec.Task) {
 		return true
 	}
 	return image.GetFingerprints()[target] == imagevolume.Fingerprint(m.Source)
@@ -81,7 +81,7 @@ func (d *Deployment) unservedPaths(s *store.Snapshot, old *api.Service, spec *ap
 	if d.Options.Rollback || !state.FromCompose(spec) {
 		return nil
 	}
-	paths := unnamed.Paths(spec, d.FactsOf(spec.Annotations.Name).GetImage())
+	paths := anonymous.Paths(spec, d.FactsOf(spec.Annotations.Name).GetImage())
 	mayHaveData := slices.ContainsFunc(paths, func(p string) bool { return !claims.Temporary(p) })
 	if mayHaveData && d.restartsAsPlanned(s, old, spec.Annotations.Name) { // the restart would empty its anonymous volumes
 		return paths
@@ -118,7 +118,7 @@ func (d *Deployment) addImageVolumes(s *store.Snapshot, old *api.Service, spec *
 		if obstacle := imageVolumeObstacle(spec, image, target); obstacle == "" {
 			d.addImageVolume(s, old, spec, data)
 			notes = append(notes, newVolumeNotes(spec, image, target)...)
-		} else if !unnamed.SameImage(old.GetSpec().GetTask(), spec.Task) {
+		} else if !anonymous.SameImage(old.GetSpec().GetTask(), spec.Task) {
 			notes = append(notes, fmt.Sprintf("its anonymous volume at %.200s is new in every task, because %s; "+
 				"name a volume for it to keep its data", target, obstacle))
 		}
@@ -129,7 +129,7 @@ func (d *Deployment) addImageVolumes(s *store.Snapshot, old *api.Service, spec *
 // addTemporaryVolumes gives paths such as /tmp their volumes. It must follow the choice of the update order: two tasks
 // that overlap cannot share their sockets and pid files, and those are not worth a gap in the service.
 func (d *Deployment) addTemporaryVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
-	if unnamed.Overlaps(spec) || model.Job(spec) || d.FactsOf(spec.Annotations.Name).GetImage() == nil {
+	if anonymous.Overlaps(spec) || model.Job(spec) || d.FactsOf(spec.Annotations.Name).GetImage() == nil {
 		return
 	}
 	for _, target := range d.unservedPaths(s, old, spec) {
@@ -142,7 +142,7 @@ func (d *Deployment) addTemporaryVolumes(s *store.Snapshot, old *api.Service, sp
 // preventOverlap makes spec stop-first if it has an image volume that its files, which are in declared, do not name. That
 // may be a database, which two tasks would corrupt. It returns the note about that.
 func preventOverlap(declared, spec *api.ServiceSpec) []string {
-	if !unnamed.Overlaps(spec) {
+	if !anonymous.Overlaps(spec) {
 		return nil
 	}
 	for _, m := range object.MountsOf(spec.Task) {
@@ -151,7 +151,7 @@ func preventOverlap(declared, spec *api.ServiceSpec) []string {
 			state.SetStopFirst(spec)
 			return []string{fmt.Sprintf("an update stops the old version first despite start-first, because its anonymous volume at %.200s "+
 				"may hold a database; to let two versions overlap, mount a tmpfs there, or name the volume: %s",
-				m.Target, unnamed.HowToMount(declared, m.Target))}
+				m.Target, anonymous.HowToMount(declared, m.Target))}
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ func (d *Deployment) acceptsAsCode(s *store.Snapshot, old *api.Service, spec *ap
 	if !imagevolume.IsBuilt(m.Source) || !slices.Contains(d.Options.AcceptedLosses, spec.Annotations.Name+":"+path.Clean(m.Target)) {
 		return false
 	}
-	earlier := []string{unnamed.MountAt(old.GetSpec().GetTask(), m.Target).GetSource()}
+	earlier := []string{anonymous.MountAt(old.GetSpec().GetTask(), m.Target).GetSource()}
 	if old == nil {
 		earlier = mounts.SourcesBeforeRemoval(s, spec)
 	}
@@ -221,7 +221,7 @@ func imageVolumeObstacle(spec *api.ServiceSpec, image *skep.ImageVolumes, target
 		return "its image could not be inspected"
 	case slices.Contains(image.Unexamined, target): // the volume could hide the code of the next build
 		return "the files that its build has there could not be read"
-	case unnamed.PrefersImageFiles(spec) && slices.Contains(image.WithFiles, target):
+	case anonymous.PrefersImageFiles(spec) && slices.Contains(image.WithFiles, target):
 		return "its image has files there, which may be code"
 	case runsInParallel(spec):
 		return "the tasks of the job run in parallel, and would share it"
@@ -236,7 +236,7 @@ func runsInParallel(spec *api.ServiceSpec) bool {
 // replacedVolumeNotes names the image volumes of old, which may be nil, that give way to later ones.
 func (d *Deployment) replacedVolumeNotes(old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	for _, before := range object.MountsOf(old.GetSpec().GetTask()) {
-		m := unnamed.MountAt(spec.Task, before.Target)
+		m := anonymous.MountAt(spec.Task, before.Target)
 		if !imagevolume.Is(spec.Annotations.Name, m) || !imagevolume.Replaces(m, before.Source) {
 			continue
 		}
@@ -246,7 +246,7 @@ func (d *Deployment) replacedVolumeNotes(old *api.Service, spec *api.ServiceSpec
 		} else if imagevolume.Fingerprint(m.Source) != imagevolume.Fingerprint(before.Source) {
 			change += ", because its build has changed the files there"
 		}
-		notes = append(notes, fmt.Sprintf("%s; %s stays as a replaced copy", change, unnamed.SourceInSlot(before, 1)))
+		notes = append(notes, fmt.Sprintf("%s; %s stays as a replaced copy", change, anonymous.SourceInSlot(before, 1)))
 	}
 	return notes
 }

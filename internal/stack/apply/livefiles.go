@@ -6,8 +6,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/mounts"
 	"skep/internal/placement"
-	"skep/internal/volumes/mounts"
 )
 
 // mountsRecord returns the record to store with spec, or nil if it does not change. old is nil for a new service.

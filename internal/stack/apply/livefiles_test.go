@@ -5,9 +5,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/copiedfiles"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/volumes/copies"
 )
 
 func TestWhenAServiceGetsItsLiveFile(t *testing.T) {
@@ -35,7 +35,7 @@ func TestWhenAServiceGetsItsLiveFile(t *testing.T) {
 		}
 		deployed := f.MustApply(stacktest.ConfigPart("app_users", step.content), part).Services[0].Spec
 		next := &api.Task{NodeId: "a", Spec: deployed.Task, ServiceAnnotations: deployed.Annotations}
-		if isLive := len(copies.OfferedTo(f.Store.Read(), next)) > 0; isLive != step.isLive {
+		if isLive := len(copiedfiles.OfferedTo(f.Store.Read(), next)) > 0; isLive != step.isLive {
 			t.Errorf("after %s: the next task has the live file: %v", step.name, isLive)
 		}
 	}

@@ -12,13 +12,13 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
 	"skep/internal/service/pin"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -158,7 +158,7 @@ func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
 	var own, shared, reported []string
 	for _, c := range claims.List(s) {
 		switch {
-		case claims.StateOf(c).Places() && c.Service == spec.Annotations.Name && unnamed.IsClaim(c): // spec lacks its mount
+		case claims.StateOf(c).Places() && c.Service == spec.Annotations.Name && anonymous.IsClaim(c): // spec lacks its mount
 			own = append(own, index.CopyOf(s, c).NodeID())
 		case !claims.StateOf(c).Places() || !object.MountsSource(mounts, c.Volume):
 		case c.Service == spec.Annotations.Name:

@@ -6,13 +6,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -69,7 +69,7 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 		getsDefault := old == nil || startedFirst
 		if data := ownCodeData(spec); getsDefault && data != "" {
 			firstStep := ""
-			if imagevolume.HasData(spec.Annotations.Name, unnamed.MountAt(spec.Task, data)) {
+			if imagevolume.HasData(spec.Annotations.Name, anonymous.MountAt(spec.Task, data)) {
 				firstStep = "name the volume and " // see preventOverlap
 			}
 			return []string{fmt.Sprintf(ownCodeNote, data, firstStep)}

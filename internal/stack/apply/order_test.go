@@ -6,9 +6,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/volumes/imagevolume"
 )
 
 const startFirst, stopFirst = api.UpdateConfig_START_FIRST, api.UpdateConfig_STOP_FIRST

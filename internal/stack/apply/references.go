@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

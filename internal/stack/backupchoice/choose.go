@@ -11,9 +11,9 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
+	"skep/internal/data/mounts"
+	"skep/internal/data/transfer"
 	"skep/internal/stack/history"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -226,7 +226,7 @@ func snapshotsOf(plan *skep.DataRollbackPlan) (snapshots []*skep.BackupSnapshot)
 
 func restoredNames(plan *skep.DataRollbackPlan) (names []string) {
 	for _, r := range plan.Restores {
-		names = append(names, operation.RestoredNames(r)...)
+		names = append(names, transfer.RestoredNames(r)...)
 	}
 	return names
 }

@@ -11,9 +11,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

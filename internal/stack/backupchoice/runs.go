@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // origin is the state in which the stack was when a snapshot was made.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/imagechoice"
-	"skep/internal/volumes/claims"
 )
 
 // chosenImages has the result of package imagechoice, and what it has decided on.

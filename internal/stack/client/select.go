@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/copiedfiles"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/compose"
-	"skep/internal/volumes/copies"
-	"skep/internal/volumes/imagevolume"
 	"skep/model"
 )
 
@@ -105,11 +105,11 @@ func selectedStack(p *Project) *compose.Stack {
 
 // copiedFiles describes the copies that the swarm has after a deploy that sends only some secrets.
 func copiedFiles(p *Project, sentSecrets map[string]bool) *skep.ProjectFiles {
-	deployed := copies.Origin(p.Swarm.StoredDeploys()).GetOptions().GetFiles()
+	deployed := copiedfiles.Origin(p.Swarm.StoredDeploys()).GetOptions().GetFiles()
 	files := proto.CloneOf(p.Copied)
 	for _, c := range files.GetCopies() {
 		if c.Secret && !sentSecrets[c.Name] { // the swarm keeps the older copy
-			c.ModifiedAt = copies.Find(deployed, c.Name, true).GetModifiedAt()
+			c.ModifiedAt = copiedfiles.Find(deployed, c.Name, true).GetModifiedAt()
 		}
 	}
 	return files

@@ -8,9 +8,9 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 
 	"skep/api"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 func loadShop(t *testing.T, dir, file string, asProject bool, swarm Swarm) *Stack {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"skep/internal/data/mounts"
 	"skep/internal/sys/userfile"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"skep/internal/data/mounts"
 	"skep/internal/sys/userfile"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/volumes/mounts"
+	"skep/internal/data/mounts"
 )
 
 func TestLastEditIgnoresData(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"skep/internal/data/mounts"
 	"skep/internal/stack/checkout"
-	"skep/internal/volumes/mounts"
 )
 
 // This file finds the folders that lack what a service has now, as those of a fresh clone do.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"skep/internal/data/mounts"
 	"skep/internal/state"
 	"skep/internal/sys/userfile"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"skep/internal/access/keyfile"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/checkout"
 	"skep/internal/sys/userfile"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -11,8 +11,8 @@ import (
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api/skep"
+	"skep/internal/data/mounts"
 	"skep/internal/state"
-	"skep/internal/volumes/mounts"
 )
 
 // This file collects the relative mounts of a project, and writes what each has become into its services.

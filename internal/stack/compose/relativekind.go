@@ -9,8 +9,8 @@ import (
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
+	"skep/internal/data/mounts"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 

@@ -1,8 +1,8 @@
 package compose
 
 import (
+	"skep/internal/data/mounts"
 	"skep/internal/state"
-	"skep/internal/volumes/mounts"
 )
 
 // Swarm is what the translation of a project needs to know about its destination.

@@ -18,11 +18,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/copiedfiles"
+	"skep/internal/data/mounts"
 	"skep/internal/state"
 	"skep/internal/sys/userfile"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/copies"
-	"skep/internal/volumes/mounts"
 	"skep/model"
 )
 
@@ -214,7 +214,7 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 	labels := sentFileLabels(s.swarm, s.name+"_"+name)
 	s.project.Configs[name] = spec.ConfigObjConfig{File: path, Labels: labels}
 	if info.Size() == 0 { // a config cannot be empty, but a template can expand to nothing
-		s.project.Configs[name] = spec.ConfigObjConfig{Content: copies.EmptyTemplate, TemplateDriver: "golang", Labels: labels}
+		s.project.Configs[name] = spec.ConfigObjConfig{Content: copiedfiles.EmptyTemplate, TemplateDriver: "golang", Labels: labels}
 		s.emptyFiles[s.name+"_"+name] = path
 	}
 

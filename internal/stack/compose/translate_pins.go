@@ -11,10 +11,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
 	"skep/internal/service/pin"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
 )
 
 // This file pins services to the nodes with their folders. If this machine is no node, a pin to it has no ID.

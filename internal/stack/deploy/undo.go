@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/imagevolume"
 	"skep/internal/state"
-	"skep/internal/volumes/imagevolume"
 	"skep/model"
 )
 

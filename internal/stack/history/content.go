@@ -11,10 +11,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
-	"skep/internal/volumes/mounts"
 	"skep/store"
 )
 

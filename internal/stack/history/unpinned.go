@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/object"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/revision"
 )

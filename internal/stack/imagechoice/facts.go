@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

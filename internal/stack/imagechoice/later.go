@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/model"
 	"skep/store"
 )

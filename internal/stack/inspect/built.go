@@ -9,11 +9,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -77,11 +77,11 @@ func followsBuild(old *api.Service, service *skep.StackService, target string) b
 
 // doubtfulPaths returns the paths that get a volume for data only if a pulled image has no files there. image may be nil.
 func doubtfulPaths(old *api.Service, service *skep.StackService, image *skep.ImageVolumes) []string {
-	if !unnamed.PrefersImageFiles(service.Spec) {
+	if !anonymous.PrefersImageFiles(service.Spec) {
 		return nil
 	}
-	return slices.DeleteFunc(unnamed.Paths(service.Spec, image), func(p string) bool {
-		hasVolume := imagevolume.Is(store.NameOf(old), unnamed.MountAt(old.GetSpec().GetTask(), p))
+	return slices.DeleteFunc(anonymous.Paths(service.Spec, image), func(p string) bool {
+		hasVolume := imagevolume.Is(store.NameOf(old), anonymous.MountAt(old.GetSpec().GetTask(), p))
 		return hasVolume || claims.Temporary(p) || followsBuild(old, service, p)
 	})
 }
@@ -101,12 +101,12 @@ func doubtQueryOf(s *store.Snapshot, service *skep.StackService) *skep.ImageQuer
 // pathsToExamine returns the paths whose files decide which volume they get. One that has data keeps its volume.
 func pathsToExamine(old *api.Service, service *skep.StackService, image *skep.ImageVolumes) []string {
 	spec := service.Spec
-	return slices.DeleteFunc(unnamed.Paths(spec, image), func(p string) bool {
+	return slices.DeleteFunc(anonymous.Paths(spec, image), func(p string) bool {
 		if !followsBuild(old, service, p) {
 			return true
 		}
-		deployed := unnamed.MountAt(old.GetSpec().GetTask(), p)
-		isUnchanged := imagevolume.IsBuilt(deployed.GetSource()) && unnamed.SameImage(old.GetSpec().GetTask(), spec.Task)
+		deployed := anonymous.MountAt(old.GetSpec().GetTask(), p)
+		isUnchanged := imagevolume.IsBuilt(deployed.GetSource()) && anonymous.SameImage(old.GetSpec().GetTask(), spec.Task)
 		return claims.Temporary(p) || isUnchanged || imagevolume.HasData(store.NameOf(old), deployed)
 	})
 }

@@ -11,13 +11,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/docker/declared"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 	"skep/store/swarmds"
@@ -177,7 +177,7 @@ func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	}
 	query := &skep.ImageQuery{Service: spec.GetAnnotations().GetName(), Image: c.Image}
 	for _, m := range c.Mounts {
-		if !unnamed.IsAnonymous(m) {
+		if !anonymous.IsAnonymous(m) {
 			query.Mounted = append(query.Mounted, path.Clean(m.GetTarget()))
 		}
 	}

@@ -6,9 +6,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -26,7 +26,7 @@ func seedQueryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 		return nil
 	}
 	for _, m := range object.MountsOf(deployed) {
-		stays := unnamed.MountAt(spec.GetTask(), m.Target).GetSource() == m.Source
+		stays := anonymous.MountAt(spec.GetTask(), m.Target).GetSource() == m.Source
 		if stays && compose.IsFolderVolume(stack, m.Source) && !m.GetVolumeOptions().GetNocopy() {
 			query.Folders = append(query.Folders, path.Clean(m.Target))
 		}

@@ -9,12 +9,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -7,12 +7,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

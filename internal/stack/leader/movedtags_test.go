@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/images/outdated"
 	"skep/internal/stack/stacktest"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/images/thirdparty"
 	"skep/internal/stack/history"
 	"skep/internal/stack/plan"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

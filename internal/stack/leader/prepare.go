@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/service/converge"
 	"skep/internal/stack/apply"
@@ -17,7 +18,6 @@ import (
 	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/endedtasks"
+	"skep/internal/data/fencing"
 	"skep/internal/service/depends"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/apply"
@@ -122,7 +122,7 @@ func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (deploy.App
 		return applied, err
 	}
 	for _, v := range applied.Response.GetServices() {
-		if err := endedtasks.EndHolds(ctx, r.leader.planner.Store, v.GetId()); err != nil {
+		if err := fencing.EndHolds(ctx, r.leader.planner.Store, v.GetId()); err != nil {
 			return applied, err
 		}
 	}

@@ -6,13 +6,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health/status"
 	"skep/internal/images/thirdparty"
 	"skep/internal/sites/readiness"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -13,13 +13,13 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/copiedfiles"
 	"skep/internal/service/depends"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/copies"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -156,7 +156,7 @@ func updateOptions() *skep.DeployOptions {
 // continueOrigin copies the facts about the user's Compose files and variables from the user's last deploy to d. The user's
 // next deploy reads these facts from the latest record, which will be d.
 func continueOrigin(s *store.Snapshot, d *skep.StackDeploy) {
-	origin := copies.Origin(object.FileDeploysOf(s, d.Stack))
+	origin := copiedfiles.Origin(object.FileDeploysOf(s, d.Stack))
 	d.Options.Files = origin.GetOptions().GetFiles()
 	d.Options.NoteHashes = origin.GetOptions().GetNoteHashes()
 	d.Options.BuildVariables = origin.GetOptions().GetBuildVariables()

@@ -12,11 +12,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/backup/restore"
+	"skep/internal/data/transfer"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/history"
 	"skep/internal/state"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -111,9 +111,9 @@ func (b *dataRollback) restores(s *store.Snapshot) restore.Group {
 // obstacle returns why the rollback cannot continue, or nil: a restore has failed, or a node has been down for too long.
 // During PREPARING the stack still serves, so the rollback waits longer for a node than in the later phases.
 func (b *dataRollback) obstacle(s *store.Snapshot) error {
-	patience := operation.StoppedPatience
+	patience := transfer.StoppedPatience
 	if b.record.Phase == skep.DataRollback_PREPARING {
-		patience = operation.Patience
+		patience = transfer.Patience
 	}
 	for _, n := range unreachableNodes(s, b.record.Stack) {
 		downFor := b.planner.Now().Sub(n.GetMeta().GetUpdatedAt().AsTime()) // it was last written when it was marked down

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/images/autoupdate"
 	"skep/internal/images/outdated"
 	"skep/internal/stack/object"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

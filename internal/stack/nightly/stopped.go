@@ -5,12 +5,12 @@ import (
 
 	"skep/api"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/health/status"
 	"skep/internal/service/depends"
 	"skep/internal/service/stopdelay"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

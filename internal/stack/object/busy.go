@@ -5,9 +5,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/transfer"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -45,7 +45,7 @@ func DataIsBusy(s *store.Snapshot, stack string) bool {
 			names = append(names, c.Volume)
 		}
 	}
-	return operation.Busy(s, names...) != nil
+	return transfer.Busy(s, names...) != nil
 }
 
 // RunningJob returns a job of a stack that has a task which has not ended, or nil. It may be a one-off job.

@@ -7,15 +7,15 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access/volumes"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/mounts"
+	"skep/internal/data/volumedefs"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/version"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -83,8 +83,8 @@ func (f *finder) collectForeign() {
 			continue
 		}
 		for _, m := range object.MountsOf(svc.Spec.GetTask()) {
-			if volumes.Named(m) {
-				f.foreign = append(f.foreign, volumes.Names(f.s, svc.Spec, m)...)
+			if volumedefs.Named(m) {
+				f.foreign = append(f.foreign, volumedefs.Names(f.s, svc.Spec, m)...)
 			}
 		}
 	}
@@ -121,7 +121,7 @@ func (f *finder) createdOn(m pair.Machine) (names []string) {
 		}
 		reported := f.index.Volume(n.GetId(), c.Volume)
 		isUnknown := reported == nil && !f.index.Reports(n) && !f.index.Gone(held)
-		mayBeOwn := unnamed.IsClaim(c) || !reportsCreators(m)
+		mayBeOwn := anonymous.IsClaim(c) || !reportsCreators(m)
 		if isUnknown || reported != nil && mayBeOwn {
 			names = append(names, c.Volume)
 		}
@@ -133,7 +133,7 @@ func (f *finder) createdOn(m pair.Machine) (names []string) {
 // stays reports whether a volume that the stack has created is external, shared, or stands for a folder or other storage.
 func (f *finder) stays(n *api.Node, name string) bool {
 	original := originalOf(name)
-	if compose.IsFolderVolume(f.stack, original) || volumes.AnyOverlap(f.foreign, original, name) {
+	if compose.IsFolderVolume(f.stack, original) || volumedefs.AnyOverlap(f.foreign, original, name) {
 		return true
 	}
 	reported := f.index.Volume(n.GetId(), name)

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/object"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -6,12 +6,12 @@ import (
 	"skep/api"
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/images/thirdparty"
 	"skep/internal/service/depends"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/infrastructure"
-	"skep/internal/volumes/claims"
 )
 
 // ServicesAtRisk returns the services whose data must be backed up before the deploy, because a new image may convert the

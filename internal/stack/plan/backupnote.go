@@ -10,12 +10,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/images/thirdparty"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

@@ -8,13 +8,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/placement"
 	"skep/internal/service/fit"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -84,9 +84,9 @@ func (v endingVolume) explain(spec *api.ServiceSpec) string {
 	copyByHand := fmt.Sprintf("copy the files of volume %s on %s yourself, and accept the loss", v.name, state.NodeName(v.node))
 	switch v.obstacle {
 	case staysAnonymous:
-		return "it gets no lasting volume there; to keep the data, " + unnamed.HowToMount(spec, v.target)
+		return "it gets no lasting volume there; to keep the data, " + anonymous.HowToMount(spec, v.target)
 	case hidesBuild:
-		return "its build fills that path; if that is data rather than code, " + unnamed.HowToMount(spec, v.target)
+		return "its build fills that path; if that is data rather than code, " + anonymous.HowToMount(spec, v.target)
 	case exists:
 		return "its new volume exists already; to keep the data, mount a volume with a new name there"
 	case otherNode:
@@ -110,8 +110,8 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 			continue
 		}
 		for _, v := range d.sim.endingVolumes(written) {
-			m := unnamed.MountAt(written.Spec.Task, v.target)
-			named := unnamed.MountAt(declared.Spec.Task, v.target)
+			m := anonymous.MountAt(written.Spec.Task, v.target)
+			named := anonymous.MountAt(declared.Spec.Task, v.target)
 			if named.GetSource() == "" {
 				named = nil
 			}
@@ -123,7 +123,7 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 				remark.AddWarnings(changes[name], remark.UnnamedData, unusedComposeVolumeWarnings(v, m)...)
 				continue
 			}
-			request := &skep.VolumeCarry{From: v.name, To: unnamed.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
+			request := &skep.VolumeCarry{From: v.name, To: anonymous.SourceInSlot(m, v.slot), Labels: m.GetVolumeOptions().GetLabels()}
 			lossAccepted := slices.Contains(d.Options.AcceptedLosses, v.lossName(written))
 			carries = append(carries, carry{endingVolume: v, request: request, service: written, named: named, lossAccepted: lossAccepted})
 			if lossAccepted {
@@ -145,7 +145,7 @@ func unusedComposeVolumeWarnings(v endingVolume, m *api.Mount) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("it uses the existing volume %s at %.200s, and not the anonymous volume %s of Compose on %s; "+
-		"to use that instead, mount a volume with a new name there", unnamed.SourceInSlot(m, v.slot), v.target, v.name, state.NodeName(v.node))}
+		"to use that instead, mount a volume with a new name there", anonymous.SourceInSlot(m, v.slot), v.target, v.name, state.NodeName(v.node))}
 }
 
 // endingVolumes returns the volumes that the deploy of a service takes out of use.
@@ -159,7 +159,7 @@ func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 		return found
 	}
 	for _, t := range s.replacedTasks(old) {
-		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
+		volumes, _ := anonymous.AnonymousOf(s.Before, s.index(), t)
 		for _, v := range volumes {
 			ending := endingVolume{name: v.Source, target: v.Target, node: v.Node, slot: t.Slot, hasWrites: !v.Unwritten, task: t}
 			if v.Directory != "" && !slices.ContainsFunc(found, ending.isSame) { // without a directory, see unmeasuredText
@@ -172,11 +172,11 @@ func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 
 // obstacleTo returns why svc cannot get the files of v, or noObstacle. others are the carries decided so far.
 func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry) carryObstacle {
-	m := unnamed.MountAt(svc.Spec.Task, v.target)
-	if m == nil || unnamed.IsAnonymous(m) {
+	m := anonymous.MountAt(svc.Spec.Task, v.target)
+	if m == nil || anonymous.IsAnonymous(m) {
 		return staysAnonymous
 	}
-	to, options := unnamed.SourceInSlot(m, v.slot), m.GetVolumeOptions()
+	to, options := anonymous.SourceInSlot(m, v.slot), m.GetVolumeOptions()
 	if imagevolume.IsBuilt(to) && !s.matchesBuild(v, svc) {
 		return hidesBuild
 	}
@@ -209,7 +209,7 @@ func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry
 // unwritten volume may only contain an older image's files.
 func (s *simulation) matchesBuild(v endingVolume, svc *api.Service) bool {
 	if v.task != nil {
-		return unnamed.SameImage(v.task.Spec, svc.Spec.Task)
+		return anonymous.SameImage(v.task.Spec, svc.Spec.Task)
 	}
 	shipped, _ := collection.ShippedImages().Get(s.Before, state.ShippedImageID(svc.Spec.Task.GetContainer().GetImage()))
 	for _, p := range s.index().Inventory(v.node.GetId()).GetReport().GetComposePredecessors() {

@@ -6,11 +6,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 )
 

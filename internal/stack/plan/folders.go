@@ -7,13 +7,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -66,7 +66,7 @@ func (d *dryDeployment) mountChanges(old, written *api.Service) []mountChange {
 		if stillMounted || old != nil && !slices.Contains(before, c.Source) {
 			continue
 		}
-		if old != nil && unnamed.IsClaim(c) { // see replacedVolumes
+		if old != nil && anonymous.IsClaim(c) { // see replacedVolumes
 			continue
 		}
 		for _, source := range d.newSources(old, written, c) {
@@ -74,7 +74,7 @@ func (d *dryDeployment) mountChanges(old, written *api.Service) []mountChange {
 			if old == nil && usedBefore && !d.wasSuperseded(c, source) {
 				continue
 			}
-			next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
+			next := anonymous.MountAt(written.GetSpec().GetTask(), anonymous.ClaimedMount(old.GetSpec(), c).GetTarget())
 			found = append(found, mountChange{
 				abandoned: c, newSource: source, sameTarget: next.GetSource() == source,
 				isOlder: usedBefore, mayHaveCopy: !usedBefore && d.mayHaveData(written, source, c),
@@ -89,7 +89,7 @@ func (d *dryDeployment) mountChanges(old, written *api.Service) []mountChange {
 func (d *dryDeployment) wasSuperseded(c *skep.VolumeClaim, source string) bool {
 	var last []string
 	for _, mounted := range mounts.LastSources(d.sim.Before, c) {
-		last = append(last, unnamed.SourceInSlot(&api.Mount{Source: mounted}, c.Slot))
+		last = append(last, anonymous.SourceInSlot(&api.Mount{Source: mounted}, c.Slot))
 	}
 	return slices.Contains(last, c.Source) && !slices.Contains(last, source)
 }
@@ -111,16 +111,16 @@ func (d *dryDeployment) newSources(old, written *api.Service, c *skep.VolumeClai
 	}
 	// An image volume replaces only what was mounted at its own target. If a named volume was mounted there,
 	// replacedVolumes reports the loss.
-	next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
+	next := anonymous.MountAt(written.GetSpec().GetTask(), anonymous.ClaimedMount(old.GetSpec(), c).GetTarget())
 	if imagevolume.Is(c.Service, next) && !path.IsAbs(c.Volume) && !compose.IsFolderVolume(d.Options.Name, c.Volume) {
 		return nil
 	}
 	var others []string
 	for _, source := range sources {
 		claim := &skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: source}
-		if unnamed.Matches(claim, next) {
+		if anonymous.Matches(claim, next) {
 			return []string{source}
-		} else if !unnamed.IsClaim(claim) {
+		} else if !anonymous.IsClaim(claim) {
 			others = append(others, source)
 		}
 	}
@@ -159,7 +159,7 @@ func (d *dryDeployment) abandonedData(declared *skep.StackService, old, written 
 
 func (d *dryDeployment) howToKeepData(e mountChange) string {
 	c := e.abandoned
-	toImageVolume := unnamed.IsClaim(&skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: e.newSource})
+	toImageVolume := anonymous.IsClaim(&skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: e.newSource})
 	toNamedVolume := !toImageVolume && !path.IsAbs(e.newSource) && !compose.IsFolderVolume(d.Options.Name, e.newSource)
 	rename := "add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	switch {

@@ -8,14 +8,14 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/model/swarmname"
 	"skep/store"
@@ -42,7 +42,7 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		}
 		for n := range s.Before.Nodes.All() {
 			for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
-				if unnamed.IsAnonymousDirectory(f.Path) {
+				if anonymous.IsAnonymousDirectory(f.Path) {
 					continue
 				}
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
@@ -66,7 +66,7 @@ func (s *simulation) composeVolumes(written *api.Service) (found []endingVolume)
 		replicas := map[string]uint64{} // by target
 		for _, f := range slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()) {
 			isOwn := claims.ComesFrom(written, f.Project) && claims.HasKey(written, f.Service)
-			if !isOwn || !unnamed.IsAnonymousDirectory(f.Path) {
+			if !isOwn || !anonymous.IsAnonymousDirectory(f.Path) {
 				continue
 			}
 			isDisposable := claims.Temporary(f.Target) || imagevolume.IsCache(f.Target)

@@ -9,10 +9,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

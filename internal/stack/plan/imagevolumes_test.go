@@ -10,10 +10,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

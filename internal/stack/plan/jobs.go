@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/service/completion"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/compose"
@@ -12,8 +14,6 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
 )
 
 // This file decides which completed jobs have to run again, such as a migration whose spec is the same in each release.

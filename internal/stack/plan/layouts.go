@@ -8,12 +8,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/unnamed"
 )
 
 // This file creates new folder volumes with their layout: the owner, mode and empty subdirectories that the folder has in
@@ -89,7 +89,7 @@ func hiddenImageFiles(declared *skep.StackService, written *api.Service) []strin
 	var warnings []string
 	for _, target := range declared.GetMountFacts().GetSeededFolders() {
 		warnings = append(warnings, fmt.Sprintf("volume %s keeps the files that an earlier image had at %.200s, and hides those of "+
-			"the new one; to use the image's files, remove that mount", unnamed.MountAt(written.GetSpec().GetTask(), target).GetSource(), target))
+			"the new one; to use the image's files, remove that mount", anonymous.MountAt(written.GetSpec().GetTask(), target).GetSource(), target))
 	}
 	return warnings
 }

@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

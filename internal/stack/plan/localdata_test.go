@@ -6,9 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

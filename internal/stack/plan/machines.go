@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
@@ -14,7 +15,6 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

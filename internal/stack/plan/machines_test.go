@@ -9,10 +9,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

@@ -7,12 +7,12 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
+	"skep/internal/data/anonymous"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
-	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -166,7 +166,7 @@ func hasSettingsOf(deployed, spec *api.ServiceSpec) bool {
 	sameProgram := slices.Equal(a.GetArgs(), b.GetArgs()) && slices.Equal(a.GetEnv(), b.GetEnv())
 	sameAddresses := slices.Equal(site.Hosts(deployed), site.Hosts(spec)) && slices.Equal(publishedPorts(deployed), publishedPorts(spec))
 	lacksVolume := slices.ContainsFunc(b.GetMounts(), func(m *api.Mount) bool {
-		return m.Type == api.Mount_VOLUME && unnamed.MountAt(deployed.GetTask(), m.Target) == nil
+		return m.Type == api.Mount_VOLUME && anonymous.MountAt(deployed.GetTask(), m.Target) == nil
 	})
 	return sameProgram && sameAddresses && !lacksVolume
 }

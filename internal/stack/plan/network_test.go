@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/stacktest"
-	"skep/internal/volumes/claims"
 	"skep/manager/allocator"
 	"skep/store"
 	"skep/store/collection"

@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
 )
 
 // This file protects the named volumes of a service that returns to the swarm from the Compose project STACK-outside. That

@@ -6,10 +6,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/docker/reservednames"
 	"skep/internal/stack/remark"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model/swarmname"
 	"skep/store"
 )

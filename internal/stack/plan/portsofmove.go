@@ -7,8 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/docker/hostsettings"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/swarmds"
 )

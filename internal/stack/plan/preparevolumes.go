@@ -8,13 +8,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -62,7 +62,7 @@ func (p *Prediction) markCarried(c carry) {
 	imagevolume.MarkCarried(c.named)
 	planned := p.services[store.NameOf(c.service)]
 	planned.Spec = proto.CloneOf(planned.Spec) // it may be the stored one
-	imagevolume.MarkCarried(unnamed.MountAt(planned.Spec.Task, c.target))
+	imagevolume.MarkCarried(anonymous.MountAt(planned.Spec.Task, c.target))
 }
 
 func (s *Planner) prepareOn(ctx context.Context, n *api.Node, request *skep.NodePrepareVolumes) error {
@@ -82,7 +82,7 @@ func (p *Prediction) obsoleteVolumes(x *claims.Index, n *api.Node) (obsolete []s
 	for name, service := range p.services {
 		old, _ := p.Before.Services.Named(name)
 		for _, last := range object.MountsOf(old.GetSpec().GetTask()) {
-			next := unnamed.MountAt(service.Spec.GetTask(), last.Target)
+			next := anonymous.MountAt(service.Spec.GetTask(), last.Target)
 			if !imagevolume.Is(name, last) || !imagevolume.Is(name, next) || next.Source == last.Source {
 				continue
 			}

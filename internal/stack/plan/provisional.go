@@ -8,12 +8,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -26,7 +26,7 @@ import (
 func (s *simulation) endingProvisional(written *api.Service) (found []endingVolume) {
 	name, spec := store.NameOf(written), written.GetSpec()
 	for _, m := range s.lastMounts(written) {
-		isKept := unnamed.MountAt(spec.GetTask(), m.Target).GetSource() == m.Source
+		isKept := anonymous.MountAt(spec.GetTask(), m.Target).GetSource() == m.Source
 		if isKept || !claims.IsProvisional(m) || claims.IsCode(s.Before, name, m) {
 			continue
 		}
@@ -120,10 +120,10 @@ func (s *simulation) hiddenByRollback(written *api.Service) (warnings []string) 
 // them. It returns "" if there is no loss.
 func (d *dryDeployment) whyProvisionalEnds(declared *skep.StackService, written *api.Service, v endingVolume) string {
 	name := store.NameOf(written)
-	next := unnamed.MountAt(written.Spec.Task, v.target)
-	isNamed := unnamed.MountAt(declared.Spec.Task, v.target).GetSource() != ""
+	next := anonymous.MountAt(written.Spec.Task, v.target)
+	isNamed := anonymous.MountAt(declared.Spec.Task, v.target).GetSource() != ""
 	isUnbuilt := strings.HasSuffix(written.Spec.Task.GetContainer().GetImage(), state.UnbuiltTag)
-	howToKeep := "; to keep them, " + unnamed.HowToMount(declared.Spec, v.target)
+	howToKeep := "; to keep them, " + anonymous.HowToMount(declared.Spec, v.target)
 	if imagevolume.IsBuilt(next.GetSource()) && imagevolume.IsBuilt(v.name) {
 		howToKeep += ", and the path no longer follows the build; accepting the loss instead marks the path as code for good"
 	}

@@ -9,12 +9,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
 	"skep/internal/service/pin"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/unnamed"
 )
 
 // This file compares a project's sent files with the files that its services have written to the same folders. For
@@ -154,7 +154,7 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 	before, after := old.GetSpec().GetTask(), written.GetSpec().GetTask()
 	leavesNode := pin.Node(before) != "" && pin.Node(before) != pin.Node(after)
 	for _, was := range object.MountsOf(before) {
-		m := unnamed.MountAt(after, was.Target)
+		m := anonymous.MountAt(after, was.Target)
 		if m == nil {
 			continue
 		}

@@ -13,10 +13,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health/explain"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -12,6 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/data/claims"
 	"skep/internal/docker/hostsettings"
 	"skep/internal/service/fit"
 	"skep/internal/stack/apply"
@@ -19,7 +20,6 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -8,12 +8,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
+	"skep/internal/data/mounts"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/mounts"
-	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -26,7 +26,7 @@ func (s *simulation) displacedData(old, written *api.Service) []loss {
 	name, task := store.NameOf(written), written.GetSpec().GetTask()
 	var losses []loss
 	for _, before := range object.MountsOf(old.GetSpec().GetTask()) {
-		next := unnamed.MountAt(task, before.Target)
+		next := anonymous.MountAt(task, before.Target)
 		givesWay := imagevolume.HasData(name, next) && next.Source != before.Source
 		if !givesWay || !object.MountsSource(object.MountsOf(task), before.Source) {
 			continue
@@ -75,10 +75,10 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 		}
 		for _, c := range d.sim.claimsTo(name, &api.Mount{Source: source}) {
 			replacesIt := func(e mountChange) bool {
-				takesItsPlace := next.GetSource() == "" || e.newSource == unnamed.SourceInSlot(next, c.Slot)
+				takesItsPlace := next.GetSource() == "" || e.newSource == anonymous.SourceInSlot(next, c.Slot)
 				return e.abandoned.Source == c.Source && takesItsPlace && !e.mayHaveCopy
 			}
-			if !unnamed.IsClaim(c) || unnamed.ClaimedMount(spec, c) != nil || slices.ContainsFunc(mountChanges, replacesIt) {
+			if !anonymous.IsClaim(c) || anonymous.ClaimedMount(spec, c) != nil || slices.ContainsFunc(mountChanges, replacesIt) {
 				continue
 			}
 			losses = append(losses, d.lossOfImageVolume(c, source, next))
@@ -119,7 +119,7 @@ func mountInPlaceOf(spec *api.ServiceSpec, source string) *api.Mount {
 // claimsTo returns the claims of a service to the current data of a mount.
 func (s *simulation) claimsTo(service string, m *api.Mount) (held []*skep.VolumeClaim) {
 	for _, c := range s.claimsBefore() {
-		if c.Service == service && unnamed.Matches(c, m) && claims.StateOf(c).Places() {
+		if c.Service == service && anonymous.Matches(c, m) && claims.StateOf(c).Places() {
 			held = append(held, c)
 		}
 	}

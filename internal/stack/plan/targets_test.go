@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

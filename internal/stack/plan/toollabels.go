@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 // toolLabel is a container label that asks another tool to stop or replace the container.

@@ -7,13 +7,13 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access/volumes"
+	"skep/internal/data/claims"
+	"skep/internal/data/volumedefs"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -71,19 +71,19 @@ func editedPaths(after *store.Snapshot, svc *api.Service, facts *skep.MountFacts
 
 // nodesWithOtherOptions names the nodes on which svc would find the volume of m with another driver or other options.
 func nodesWithOtherOptions(before *store.Snapshot, reports *claims.Index, svc *api.Service, m *api.Mount) (names []string) {
-	wanted := volumes.Digest(m.GetVolumeOptions().GetDriverConfig())
+	wanted := volumedefs.Digest(m.GetVolumeOptions().GetDriverConfig())
 	if !isNamedVolume(m) || isExternal(svc, m) || wanted == "" {
 		return nil
 	}
 	mountsOthers := func(o *api.Mount) bool {
-		return o.Source == m.Source && volumes.Digest(o.GetVolumeOptions().GetDriverConfig()) != wanted
+		return o.Source == m.Source && volumedefs.Digest(o.GetVolumeOptions().GetDriverConfig()) != wanted
 	}
 	for _, n := range object.EligibleNodes(before, svc.Spec.Task) {
 		var differs bool
 		switch v := reports.Volume(n.Id, m.Source); {
 		case v == nil && reports.Reports(n):
 			continue
-		case v != nil && v.Defined != volumes.Defines(m):
+		case v != nil && v.Defined != volumedefs.Defines(m):
 			differs = true
 		case v.GetDefinition() != "":
 			differs = v.Definition != wanted
@@ -109,7 +109,7 @@ func otherOptionsWarning(r *apply.Request, after *store.Snapshot, m *api.Mount, 
 	slices.Sort(users)
 	name := escape.Argument(m.Source)
 	steps := "copy the data if its place changes, run 'docker volume rm " + name + "' there, which can delete the old data"
-	if !volumes.Defines(m) { // the new place exists only once the volume does
+	if !volumedefs.Defines(m) { // the new place exists only once the volume does
 		steps = "save the data, run 'docker volume rm " + name + " && docker volume create " + name + "' there, copy the data into it"
 	}
 	return fmt.Sprintf("volume %s on %s was created with another driver or other driver_opts, which Docker never changes; "+

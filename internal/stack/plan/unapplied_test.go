@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access/volumes"
+	"skep/internal/data/volumedefs"
 	"skep/internal/stack/stacktest"
 )
 
@@ -19,8 +19,8 @@ func TestPlanComparesTheOptionsOfAVolume(t *testing.T) {
 		reported *skep.ReportedVolume
 		want     string
 	}{
-		"the same":       {&skep.ReportedVolume{Name: "data", Defined: true, Definition: volumes.Digest(share(":/new"))}, ""},
-		"others":         {&skep.ReportedVolume{Name: "data", Defined: true, Definition: volumes.Digest(share(":/old"))}, differs},
+		"the same":       {&skep.ReportedVolume{Name: "data", Defined: true, Definition: volumedefs.Digest(share(":/new"))}, ""},
+		"others":         {&skep.ReportedVolume{Name: "data", Defined: true, Definition: volumedefs.Digest(share(":/old"))}, differs},
 		"none":           {&skep.ReportedVolume{Name: "data"}, differs},
 		"an older node":  {&skep.ReportedVolume{Name: "data", Defined: true}, ""},
 		"another volume": {&skep.ReportedVolume{Name: "other"}, ""},

@@ -9,12 +9,12 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -47,14 +47,14 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 	}
 	var losses []loss
 	for _, t := range d.sim.replacedTasks(old) {
-		volumes, complete := unnamed.AnonymousOf(d.sim.Before, d.sim.index(), t)
+		volumes, complete := anonymous.AnonymousOf(d.sim.Before, d.sim.index(), t)
 		for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
 			if m.Source == "" || imagevolume.IsDisposable(m.Source) {
 				continue
 			}
 			name := store.NameOf(old) + ":" + path.Clean(m.Target)
-			i := slices.IndexFunc(volumes, func(v unnamed.Anonymous) bool { return v.Target == path.Clean(m.Target) })
-			isNewImageVolume := imagevolume.Is(store.NameOf(old), m) && unnamed.MountAt(t.Spec, m.Target).GetSource() == ""
+			i := slices.IndexFunc(volumes, func(v anonymous.Anonymous) bool { return v.Target == path.Clean(m.Target) })
+			isNewImageVolume := imagevolume.Is(store.NameOf(old), m) && anonymous.MountAt(t.Spec, m.Target).GetSource() == ""
 			if i >= 0 && volumes[i].IsBuilt() {
 				continue // see lostProvisionalData
 			}
@@ -75,7 +75,7 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 }
 
 // lossOfUncarried returns a loss if a project's task has written to v, and the files cannot be carried.
-func (d *dryDeployment) lossOfUncarried(written *api.Service, v unnamed.Anonymous) []loss {
+func (d *dryDeployment) lossOfUncarried(written *api.Service, v anonymous.Anonymous) []loss {
 	for _, left := range d.uncarried[store.NameOf(written)] {
 		if left.name == v.Source && left.node.GetId() == v.Node.GetId() && left.hasWrites {
 			text := fmt.Sprintf("%s would start without the data in its anonymous volume at %.200s, because %s",
@@ -88,17 +88,17 @@ func (d *dryDeployment) lossOfUncarried(written *api.Service, v unnamed.Anonymou
 
 // seemsCopied reports whether the user seems to have followed the advice to pause the container and copy v to the source
 // of m. It checks no files: only that the container is paused and, if m is a volume, that the volume exists on the node.
-func (s *simulation) seemsCopied(v unnamed.Anonymous, m *api.Mount) bool {
+func (s *simulation) seemsCopied(v anonymous.Anonymous, m *api.Mount) bool {
 	exists := m.Type != api.Mount_VOLUME || s.nodeHasVolume(v, m)
 	return exists && v.Container.State == skep.TaskContainer_PAUSED
 }
 
 // nodeHasVolume reports whether the node of v has the volume that m would give its task.
-func (s *simulation) nodeHasVolume(v unnamed.Anonymous, m *api.Mount) bool {
+func (s *simulation) nodeHasVolume(v anonymous.Anonymous, m *api.Mount) bool {
 	return s.index().Volume(v.Node.GetId(), v.Expand(m.Source)) != nil
 }
 
-func (s *simulation) anonymousText(old *api.Service, v unnamed.Anonymous, m *api.Mount) string {
+func (s *simulation) anonymousText(old *api.Service, v anonymous.Anonymous, m *api.Mount) string {
 	source := v.Expand(m.Source)
 	step := v.HowToCopy(source)
 	isElsewhere := m.Type != api.Mount_BIND && (m.Type != api.Mount_VOLUME || m.GetVolumeOptions().GetDriverConfig() != nil)
@@ -124,11 +124,11 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	}
 	var warnings []string
 	for _, t := range s.replacedTasks(old) {
-		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
+		volumes, _ := anonymous.AnonymousOf(s.Before, s.index(), t)
 		for _, v := range volumes {
-			m := unnamed.MountAt(written.GetSpec().GetTask(), v.Target)
-			getsNewBuild := imagevolume.IsBuilt(m.GetSource()) && !unnamed.SameImage(t.Spec, written.Spec.Task)
-			getsOtherVolume := m == nil || unnamed.IsAnonymous(m) || getsNewBuild
+			m := anonymous.MountAt(written.GetSpec().GetTask(), v.Target)
+			getsNewBuild := imagevolume.IsBuilt(m.GetSource()) && !anonymous.SameImage(t.Spec, written.Spec.Task)
+			getsOtherVolume := m == nil || anonymous.IsAnonymous(m) || getsNewBuild
 			if v.HasData && !v.IsBuilt() && getsOtherVolume {
 				warnings = append(warnings, fmt.Sprintf("its new tasks start without what the old ones wrote to the anonymous volume "+
 					"at %.200s; until then, 'swarmctl cluster health' says how to keep it", v.Target))
@@ -156,13 +156,13 @@ func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 	stack := spec.GetAnnotations().GetLabels()[model.StackLabel]
 	var losses []loss
 	for _, c := range claims.List(s.Before) {
-		m := unnamed.ClaimedMount(old.Spec, c)
-		isGivenUp := claims.IsLocalVolume(m) && unnamed.ClaimedMount(spec, c) == nil && claims.StateOf(c).Places()
+		m := anonymous.ClaimedMount(old.Spec, c)
+		isGivenUp := claims.IsLocalVolume(m) && anonymous.ClaimedMount(spec, c) == nil && claims.StateOf(c).Places()
 		if !isGivenUp {
 			continue
 		}
 		var cause string
-		switch next := unnamed.MountAt(spec.GetTask(), m.Target); {
+		switch next := anonymous.MountAt(spec.GetTask(), m.Target); {
 		case next.GetType() == api.Mount_TMPFS, compose.IsFolderVolume(stack, m.Source):
 			continue
 		case isImageVolume(next) && isImageVolume(m):
@@ -178,7 +178,7 @@ func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 			cause = fmt.Sprintf(`the files mount something else there; to keep the data, remove that mount, `+
 				`or mount a volume with 'name: "%s"'`, m.Source)
 		default:
-			cause = "nothing declares that volume any more; to keep the data, " + unnamed.HowToMount(spec, m.Target)
+			cause = "nothing declares that volume any more; to keep the data, " + anonymous.HowToMount(spec, m.Target)
 		}
 		losses = append(losses, loss{c.Volume, fmt.Sprintf("%s would start without %s, which has its data in %.200s, because %s",
 			claims.SlotName(c), claims.DataName(c.Volume), m.Target, cause)})
@@ -200,13 +200,13 @@ func (s *simulation) isInBackupPlan(c *skep.VolumeClaim) bool {
 func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.MountFacts) []string {
 	var warnings []string
 	for _, target := range facts.GetImage().GetPaths() {
-		if m := unnamed.MountAt(svc.GetSpec().GetTask(), target); svc == nil || m != nil && !unnamed.IsAnonymous(m) {
+		if m := anonymous.MountAt(svc.GetSpec().GetTask(), target); svc == nil || m != nil && !anonymous.IsAnonymous(m) {
 			continue
 		}
 		for _, c := range claims.List(s.Before) {
-			if unnamed.Matches(c, imagevolume.Mount(svc.Spec, target)) && claims.StateOf(c).Places() {
+			if anonymous.Matches(c, imagevolume.Mount(svc.Spec, target)) && claims.StateOf(c).Places() {
 				warnings = append(warnings, fmt.Sprintf("it runs without %s, which has earlier data of %.200s; to use that, %s",
-					claims.DataName(c.Volume), target, unnamed.HowToMount(svc.Spec, target)))
+					claims.DataName(c.Volume), target, anonymous.HowToMount(svc.Spec, target)))
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (s *simulation) renamedServiceWarnings(svc *api.Service, declared map[strin
 		for _, c := range claims.List(s.Before) {
 			source := imagevolume.Source(c.Service, m.Target)
 			leftTheFiles := strings.HasPrefix(c.Service, stack+"_") && declared[c.Service] == nil
-			if leftTheFiles && c.Slot == 1 && unnamed.Matches(c, &api.Mount{Source: source}) && claims.StateOf(c).Places() {
+			if leftTheFiles && c.Slot == 1 && anonymous.Matches(c, &api.Mount{Source: source}) && claims.StateOf(c).Places() {
 				warnings = append(warnings, fmt.Sprintf(`it starts without %s, which has the data of %s in %.200s; `+
 					`if that service was renamed, mount a volume with 'name: "%s"' there`, claims.DataName(c.Volume), c.Service, m.Target, source))
 			}
@@ -238,5 +238,5 @@ func (s *simulation) renamedServiceWarnings(svc *api.Service, declared map[strin
 // mayHaveUnnamedData reports whether the tasks of a service can have an anonymous volume.
 func mayHaveUnnamedData(service *skep.StackService) bool {
 	return len(service.GetMountFacts().GetImage().GetPaths()) > 0 ||
-		slices.ContainsFunc(object.MountsOf(service.GetSpec().GetTask()), unnamed.IsAnonymous)
+		slices.ContainsFunc(object.MountsOf(service.GetSpec().GetTask()), anonymous.IsAnonymous)
 }

@@ -11,10 +11,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/stack/object"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

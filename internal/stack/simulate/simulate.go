@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"

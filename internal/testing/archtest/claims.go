@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const claimsPackage = "internal/volumes/claims"
+const claimsPackage = "internal/data/claims"
 
 // claimCode lists the packages that define, encode or own claims.
 var claimCode = []string{"api/skep", "internal/state", "store/collection", claimsPackage}

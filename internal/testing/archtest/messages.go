@@ -14,7 +14,7 @@ import (
 var messageReaders = []string{
 	// The reader of a text in one of Docker's messages, beside its writer.
 	"internal/state",
-	"internal/volumes/claims/folders.go",
+	"internal/data/claims/folders.go",
 	// The words of gRPC, restic, the Go library and the kernel.
 	"cli/connect_release.go",
 	"cli/exit.go",

@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/model"
 	"skep/store"
 )

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/placement"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"skep/internal/data/imagevolume"
 	"skep/internal/state"
-	"skep/internal/volumes/imagevolume"
 )
 
 // allowedFields lists the fields of a message that the deploy role may set. The checks in spec.go

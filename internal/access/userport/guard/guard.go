@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
 	"skep/internal/access/rights"
-	"skep/internal/access/volumes"
+	"skep/internal/data/volumedefs"
 	"skep/store"
 	"skep/store/swarmds"
 )
@@ -104,7 +104,7 @@ type call struct {
 	logins sentLogins
 	// onEngines holds the defined volumes of the paired engines, if askedEngines is set. They are fetched
 	// with the request, because a review cannot wait for nodes.
-	onEngines    volumes.Definitions
+	onEngines    volumedefs.Definitions
 	askedEngines bool
 	// dryRunDenial is the first write that was refused on a fork of the store.
 	dryRunDenial atomic.Pointer[error]
@@ -125,7 +125,7 @@ func (c *call) receive(request proto.Message) error {
 	c.logins.note(request)
 	readsOnly := featuregate.RPCOf(c.method).Audience == rights.Everyone
 	if !readsOnly && !c.askedEngines && needsEngineVolumes(c.caller, s, request) {
-		found, err := volumes.OnEngines(c.ctx, s, c.Ask)
+		found, err := volumedefs.OnEngines(c.ctx, s, c.Ask)
 		if err != nil {
 			return err
 		}

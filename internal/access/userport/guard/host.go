@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/access/volumes"
+	"skep/internal/data/claims"
+	"skep/internal/data/volumedefs"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -42,12 +42,12 @@ func checkHostService(c *rights.Caller, svc *api.Service) error {
 
 // hostServiceData refuses a mount through which the caller could write to the data of such a service.
 func (k *specCheck) hostServiceData(path string, m *api.Mount) {
-	if !volumes.MayChange(m) || state.HasPrivilegedSettings(k.service.GetTask()) {
+	if !volumedefs.MayChange(m) || state.HasPrivilegedSettings(k.service.GetTask()) {
 		return
 	}
-	specs := volumes.RemovedSpecs(k.snapshot)
+	specs := volumedefs.RemovedSpecs(k.snapshot)
 	for other := range k.snapshot.Services.All() {
-		specs = append(specs, volumes.PossibleSpecs(k.snapshot, other)...)
+		specs = append(specs, volumedefs.PossibleSpecs(k.snapshot, other)...)
 	}
 	for _, spec := range specs {
 		if state.HasPrivilegedSettings(spec.GetTask()) && sharesData(k.snapshot, k.service, m, spec) {
@@ -67,6 +67,6 @@ func hostDataRefusal(m *api.Mount) string {
 // sharesData reports whether the mount m of a spec overlaps with a volume or a folder of another.
 func sharesData(s *store.Snapshot, spec *api.ServiceSpec, m *api.Mount, other *api.ServiceSpec) bool {
 	return slices.ContainsFunc(other.GetTask().GetContainer().GetMounts(), func(o *api.Mount) bool {
-		return claims.KindOf(nil, o).IsData() && volumes.Overlap(s, spec, m, other, o)
+		return claims.KindOf(nil, o).IsData() && volumedefs.Overlap(s, spec, m, other, o)
 	})
 }

@@ -5,12 +5,12 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/access/volumes"
+	"skep/internal/data/volumedefs"
 	"skep/internal/state"
 )
 
 func (k *specCheck) mount(path string, m *api.Mount) {
-	if !volumes.Named(m) {
+	if !volumedefs.Named(m) {
 		k.driver(path+".volume_options.driver_config", m.GetVolumeOptions().GetDriverConfig(), "local")
 	}
 	k.labels(path+".volume_options.labels", m.GetVolumeOptions().GetLabels())
@@ -20,7 +20,7 @@ func (k *specCheck) mount(path string, m *api.Mount) {
 	case api.Mount_BIND:
 		k.bind(path+".source", m)
 	case api.Mount_VOLUME:
-		if volumes.Named(m) {
+		if volumedefs.Named(m) {
 			k.volume(path, m)
 		}
 	default:

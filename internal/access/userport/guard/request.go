@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/access/volumes"
+	"skep/internal/data/volumedefs"
 	"skep/model"
 	"skep/store"
 )
@@ -106,7 +106,7 @@ func checkExec(c *rights.Caller, s *store.Snapshot, serviceID string, onEngines 
 		return err
 	}
 	service, _ := s.Services.Get(serviceID)
-	for _, spec := range volumes.RunningSpecs(s, service) {
+	for _, spec := range volumedefs.RunningSpecs(s, service) {
 		spec.Endpoint = nil // a task cannot change the published ports
 		if err := checkSpec(c, s, spec, onEngines...); err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/access/volumes"
+	"skep/internal/data/volumedefs"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -31,7 +31,7 @@ type specCheck struct {
 	snapshot *store.Snapshot
 	service  *api.ServiceSpec // nil for other specs
 	// definitions returns the volumes that have a driver or driver options.
-	definitions func() volumes.Definitions
+	definitions func() volumedefs.Definitions
 
 	violations []string
 	missing    []rights.Grant
@@ -41,7 +41,7 @@ type specCheck struct {
 // to the volume definitions in s.
 func checkSpec(c *rights.Caller, s *store.Snapshot, spec proto.Message, onEngines ...*skep.VolumeDefinition) error {
 	k := specCheck{caller: c, grants: c.Rights.GetGrants(), snapshot: s}
-	k.definitions = sync.OnceValue(func() volumes.Definitions { return append(volumes.Known(s), onEngines...) })
+	k.definitions = sync.OnceValue(func() volumedefs.Definitions { return append(volumedefs.Known(s), onEngines...) })
 	k.service, _ = spec.(*api.ServiceSpec)
 	k.message("", spec.ProtoReflect())
 	if len(k.violations) == 0 {

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/access/volumes"
+	"skep/internal/data/volumedefs"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -23,10 +23,10 @@ func (k *specCheck) volume(path string, m *api.Mount) {
 		k.refuse(source, "with a template other than {{.Service.Name}} and {{.Task.Slot}} could name any volume")
 		return
 	}
-	names := volumes.Names(k.snapshot, k.service, m)
+	names := volumedefs.Names(k.snapshot, k.service, m)
 	switch {
 	// Only a record can vouch for a definition, because the snapshot already holds this spec.
-	case volumes.Defines(m) && !volumes.Recorded(k.snapshot).Repeated(m, names):
+	case volumedefs.Defines(m) && !volumedefs.Recorded(k.snapshot).Repeated(m, names):
 		k.violate(path+".volume_options.driver_config",
 			"could reach the host, so an admin must first deploy the volume with exactly this driver and these options")
 	case hasVolume(k.caller.Rights, name):
@@ -86,7 +86,7 @@ func deployersOf(s *store.Snapshot, stack string) []*skep.User {
 func mountOf(s *store.Snapshot, names []string, specs ...*api.ServiceSpec) string {
 	for _, spec := range specs {
 		for _, m := range spec.GetTask().GetContainer().GetMounts() {
-			if volumes.Named(m) && volumes.AnyOverlap(names, volumes.Names(s, spec, m)...) {
+			if volumedefs.Named(m) && volumedefs.AnyOverlap(names, volumedefs.Names(s, spec, m)...) {
 				return grantName(spec, m)
 			}
 		}
@@ -118,11 +118,11 @@ func needsEngineVolumes(c *rights.Caller, s *store.Snapshot, request proto.Messa
 		serviceID = r.GetServiceId()
 	}
 	if service, ok := s.Services.Get(serviceID); ok && c.Sees(rights.SubjectOf(service)) {
-		specs = append(specs, volumes.RunningSpecs(s, service)...)
+		specs = append(specs, volumedefs.RunningSpecs(s, service)...)
 	}
 	return slices.ContainsFunc(specs, func(spec *api.ServiceSpec) bool {
 		return slices.ContainsFunc(spec.GetTask().GetContainer().GetMounts(), func(m *api.Mount) bool {
-			return volumes.Named(m) && !hasVolume(c.Rights, grantName(spec, m))
+			return volumedefs.Named(m) && !hasVolume(c.Rights, grantName(spec, m))
 		})
 	})
 }
@@ -133,11 +133,11 @@ func reviewDefinitions(_ *store.Store, tx *store.Tx, changes []store.Change) err
 	for _, change := range changes {
 		old, _ := change.Old.(*api.Service)
 		next, _ := change.New.(*api.Service)
-		added := volumes.In(tx.Snapshot, next.GetSpec())
+		added := volumedefs.In(tx.Snapshot, next.GetSpec())
 		if len(added) == 0 {
 			continue
 		}
-		before := slices.Concat(volumes.Recorded(tx.Snapshot), volumes.In(tx.Snapshot, old.GetSpec()))
+		before := slices.Concat(volumedefs.Recorded(tx.Snapshot), volumedefs.In(tx.Snapshot, old.GetSpec()))
 		for _, d := range added {
 			if slices.ContainsFunc(before, func(known *skep.VolumeDefinition) bool { return known.Name == d.Name }) {
 				continue
@@ -153,7 +153,7 @@ func reviewDefinitions(_ *store.Store, tx *store.Tx, changes []store.Change) err
 // checkMountsOf returns an error if a service other than definer mounts the volume for a user without the grant.
 func checkMountsOf(s *store.Snapshot, d *skep.VolumeDefinition, definer *api.Service) error {
 	for service := range s.Services.All() {
-		name := mountOf(s, []string{d.GetName()}, volumes.PossibleSpecs(s, service)...)
+		name := mountOf(s, []string{d.GetName()}, volumedefs.PossibleSpecs(s, service)...)
 		if name == "" || service.GetId() == definer.GetId() {
 			continue
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/moby/moby/client"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/docker/reservednames"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 )
 
 const (

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
+	"skep/internal/data/inventory/inventorynode"
+	"skep/internal/data/inventory/volumerecord"
 	"skep/internal/health"
 	"skep/internal/health/explain"
-	"skep/internal/machine/enginereport"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory/volumerecord"
 )
 
 // loss returns what the swarm says that discarding the copy on m may lose.
@@ -160,7 +160,7 @@ func (w *world) mark(m *machine, mark *skep.VolumeMark) {
 	mark.Source, mark.Service, mark.Slot = "data", "db", 1
 	w.volumeOn(m, "data")
 	volume := volumerecord.Volume{Reported: &skep.ReportedVolume{Name: "data"}, Mountpoint: mountpoint("data")}
-	enginereport.Take(m.disk, []volumerecord.Volume{volume}, []*skep.VolumeStamp{{Volume: "data", Mark: mark}})
+	inventorynode.Take(m.disk, []volumerecord.Volume{volume}, []*skep.VolumeStamp{{Volume: "data", Mark: mark}})
 }
 
 func TestMarksOfOtherSwarms(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/store"
 	"skep/store/collection"
 )

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/machine/enginereport"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
+	"skep/internal/data/inventory/inventorynode"
 	"skep/model"
 )
 
@@ -22,7 +22,7 @@ const dataDir = "/docker"
 // moveRecords writes the stamps for folders, and returns the records that m reports.
 func (w *world) moveRecords(m *machine, stamps []*skep.VolumeStamp) []*skep.ReportedVolume {
 	w.must(m.disk.MkdirAll(dataDir, 0o700))
-	records, err := enginereport.UpdateMoveRecords(m.disk, dataDir, stamps)
+	records, err := inventorynode.UpdateMoveRecords(m.disk, dataDir, stamps)
 	w.must(err)
 	for _, r := range records {
 		r.Present = m.volumes[r.Name] != nil

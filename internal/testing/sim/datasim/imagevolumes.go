@@ -14,10 +14,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"
@@ -170,15 +170,15 @@ func (w *world) uploadSomewhere(m *machine) {
 func (w *world) upload(t *api.Task, target string) {
 	s, m := w.Store.Read(), w.machineOf(t.NodeId)
 	svc, _ := s.Services.Get(t.ServiceId)
-	mount := unnamed.MountAt(t.Spec, target)
-	isOfEarlierBuild := unnamed.MountAt(svc.Spec.Task, target).Source != mount.Source
+	mount := anonymous.MountAt(t.Spec, target)
+	isOfEarlierBuild := anonymous.MountAt(svc.Spec.Task, target).Source != mount.Source
 	hasSuccessorElsewhere := slices.ContainsFunc(slices.Collect(s.TasksInSlot(t.ServiceId, t.Slot)), func(o *api.Task) bool {
 		return model.ByCreation(o, t) > 0 && o.NodeId != "" && o.NodeId != t.NodeId
 	})
 	if isOfEarlierBuild || hasSuccessorElsewhere {
 		return
 	}
-	v := m.volumes[unnamed.SourceInSlot(mount, t.Slot)]
+	v := m.volumes[anonymous.SourceInSlot(mount, t.Slot)]
 	w.writes++
 	v.writes[w.writes] = true
 	fmt.Fprintf(&w.log, "  %s writes to %s\n", t.Id, v.name)

@@ -10,14 +10,14 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/machine/enginereport"
+	"skep/internal/data/anonymous"
+	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
+	"skep/internal/data/inventory/inventorynode"
+	"skep/internal/data/inventory/volumerecord"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/claims"
-	"skep/internal/volumes/imagevolume"
-	"skep/internal/volumes/inventory/volumerecord"
-	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -235,7 +235,7 @@ func (w *world) advance(m *machine, t *api.Task) api.TaskState {
 		m.images[t.Spec.GetContainer().GetImage()] = true
 		c = &container{slot: strings.TrimSuffix(model.TaskName(t), t.Id)}
 		for _, mount := range t.Spec.GetContainer().GetMounts() {
-			c.volumes = append(c.volumes, w.volumeOn(m, unnamed.SourceInSlot(mount, t.Slot)))
+			c.volumes = append(c.volumes, w.volumeOn(m, anonymous.SourceInSlot(mount, t.Slot)))
 		}
 		m.containers[t.Id] = c
 		return api.TaskState_READY
@@ -283,8 +283,8 @@ func (w *world) ask(m *machine) {
 		}
 		volumes = append(volumes, volumerecord.Volume{Reported: reported, Mountpoint: mountpoint(name)})
 	}
-	m.answer.report, m.answer.shows = enginereport.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
-	enginereport.Fill(m.answer.report, &skep.VolumeReport{
+	m.answer.report, m.answer.shows = inventorynode.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
+	inventorynode.Fill(m.answer.report, &skep.VolumeReport{
 		MoveRecords: w.moveRecords(m, m.answer.request.Stamps),
 		Containers:  m.reportedContainers(),
 	})

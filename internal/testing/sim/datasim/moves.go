@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/inventory/volumerecord"
 	"skep/internal/move"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/inventory/volumerecord"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/health/explain"
-	"skep/internal/volumes/claims"
 )
 
 func TestSeedsWithPartitions(t *testing.T) {

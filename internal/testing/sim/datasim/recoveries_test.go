@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health"
-	"skep/internal/volumes/claims"
 )
 
 // recoveries is a swarm with the project shop, whose managers are restored again and again.

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/store"
 )
 

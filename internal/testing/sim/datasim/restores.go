@@ -14,7 +14,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 )
 
 // Run simulates steps events, and then heals the swarm. An error has the events that led to the violation.

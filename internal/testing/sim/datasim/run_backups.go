@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/volumes/claims"
+	"skep/internal/data/claims"
 	"skep/store/collection"
 )
 

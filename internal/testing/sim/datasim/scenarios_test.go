@@ -8,10 +8,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/health/explain"
 	"skep/internal/state"
 	"skep/internal/sys/vfs"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

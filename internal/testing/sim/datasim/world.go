@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
 	"skep/internal/placement"
-	"skep/internal/volumes/claims"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
 	"skep/manager/orchestrator"

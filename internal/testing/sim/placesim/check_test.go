@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/data/claims"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )

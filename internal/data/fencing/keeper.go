@@ -1,0 +1,57 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"skep/api"
+	"skep/internal/state/pair"
+	"skep/store"
+	"skep/store/swarmds"
+)
+
+// Keeper sends the orders to the paired machines, and stores their replies. All exported fields are required.
+type Keeper struct {
+	Store *store.Store
+	Ask   swarmds.Ask
+	Log   *slog.Logger
+
+	// anyMachine keeps a swarm without pairs from paying for each change of a task.
+	anyMachine atomic.Bool
+}
+
+// Run works until ctx is done. Only the leader runs it.
+func (k *Keeper) Run(ctx context.Context) error {
+	swarmds.Runner{
+		Store:    k.Store,
+		Keys:     []store.Key{store.KindKey(store.KindTask), store.KindKey(store.KindNode)},
+		Concerns: k.concerns,
+		Follow:   k.follow,
+	}.Run(ctx)
+	return nil
+}
+
+func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+	k.anyMachine.Store(true)
+	m := &machine{Keeper: k, id: nodeID, wake: wake}
+	m.run(ctx)
+}
+
+// concerns reports whether a change can alter the machines or their orders.
+func (k *Keeper) concerns(c store.Change) bool {
+	if n, isNode := cmp.Or(c.New, c.Old).(*api.Node); isNode {
+		// Pairing writes both halves together, and the swarmd is the one that is not listed.
+		return k.anyMachine.Load() || !pair.Listed(n)
+	}
+	if !k.anyMachine.Load() {
+		return false
+	}
+	prev, _ := c.Old.(*api.Task)
+	cur, _ := c.New.(*api.Task)
+	if prev == nil || cur == nil || hasEnded(cur) {
+		return true
+	}
+	return prev.GetDesiredState() != cur.GetDesiredState() || prev.GetNodeId() != cur.GetNodeId()
+}
