@@ -22,8 +22,8 @@ import (
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/exchange"
 	"skep/internal/machine/hiddencontainers"
-	"skep/internal/machine/localsites"
 	"skep/internal/machine/writablelayer"
+	"skep/internal/sites/sitecheck/sitechecknode"
 	"skep/model"
 )
 
@@ -55,7 +55,7 @@ func (n *node) newResponder() *nodelinknode.Responder {
 		move = n.parts.mover.Move
 		readCheck = n.parts.tasks.ReadCheck
 		findWrites = n.parts.tasks.FindWrites
-		sites = &localsites.Checker{Engine: n.engine}
+		sites = &sitechecknode.Checker{Engine: n.engine}
 	}
 	return nodelinknode.New(nodelinknode.Config{
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,

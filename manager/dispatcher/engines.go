@@ -11,9 +11,9 @@ import (
 	"skep/internal/data/copiedfiles"
 	"skep/internal/data/hostname"
 	"skep/internal/engine/olderengine"
+	"skep/internal/sites/readiness"
 	"skep/internal/state/pair"
 	"skep/internal/workload/ownnames"
-	"skep/internal/workload/startcheck"
 	"skep/model"
 	"skep/store"
 )
@@ -135,7 +135,7 @@ func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessag
 	for _, message := range messages {
 		for _, change := range message.GetChanges() {
 			if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok {
-				item.Task = startcheck.Apply(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
+				item.Task = readiness.Apply(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
 				item.Task = olderengine.Adapt(node, copiedfiles.MountLive(item.Task))
 			}
 		}

@@ -27,8 +27,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/site"
 	"skep/internal/sites/sitecheck"
+	"skep/internal/sites/sitecheck/sitechecknode"
 	"skep/internal/sites/sitehold"
-	"skep/internal/sites/siteprobe"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/testhost"
@@ -165,7 +165,7 @@ func (s *gateSwarm) startTraefik(args []string) (stop func()) {
 
 // confirmHolds runs the leader's loop, with a node that sends real requests.
 func (s *gateSwarm) confirmHolds() {
-	var node siteprobe.Client
+	var node sitechecknode.Client
 	dial := func(ctx context.Context, port uint32) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", fmt.Sprint("127.0.0.1:", port))
 	}

@@ -2,5 +2,5 @@
 // sites that its Traefik labels declare, and the proxies that serve them. [Mistakes] finds what makes Traefik drop,
 // merge or misroute a site, for both the plan and the health report. A test compares it with a real Traefik.
 //
-// All functions are pure. Package sitecheck runs the checks, and package siteprobe is a node's side of them.
+// All functions are pure. Package sitecheck runs the checks, and package sitechecknode is a node's side of them.
 package site

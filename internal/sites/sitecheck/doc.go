@@ -1,5 +1,5 @@
 // Package sitecheck is the leader's side of the checks of ports and sites. Package site says what there is to check,
-// package siteprobe is a node's side, and package verdict judges the answers.
+// package sitechecknode is a node's side, and package verdict judges the answers.
 //
 // Once a minute, and at the end of a deploy, the leader asks the paired nodes where their tasks listen, and has the
 // node of each proxy task request the sites. A task that listens is read less often. A service that seems to have a fault is

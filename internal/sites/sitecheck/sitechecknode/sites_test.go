@@ -1,4 +1,4 @@
-package localsites
+package sitechecknode
 
 import (
 	"net/netip"

@@ -1,4 +1,4 @@
-package localsites
+package sitechecknode
 
 import (
 	"context"
@@ -18,14 +18,13 @@ import (
 	"skep/api/skep"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/sites/siteprobe"
 	"skep/model"
 )
 
 // Checker does a node's part of the site checks.
 type Checker struct {
 	Engine *localengine.Engine
-	client siteprobe.Client
+	client Client
 
 	mu sync.Mutex
 	// pids holds the main process of each container, so that a check inspects only new ones.
@@ -39,9 +38,9 @@ func (s *Checker) Sockets(ctx context.Context, r *skep.NodeListSockets) (*skep.N
 		return nil, err
 	}
 	reply := &skep.NodeSockets{Tasks: map[string]*skep.TaskSockets{}}
-	var processes siteprobe.Processes
+	var processes Processes
 	if r.GetWork() {
-		processes = siteprobe.ReadProcesses(os.DirFS("/proc"))
+		processes = ReadProcesses(os.DirFS("/proc"))
 	}
 	for _, id := range r.GetTaskIds() {
 		c, running := containers[id]

@@ -1,6 +1,8 @@
-// Package siteprobe is a node's side of the site checks. Package sitecheck is the leader's.
+// Package sitechecknode does the node's part of the site checks: it lists the sockets of tasks, and sends requests to them.
+//
+// It also is a node's side of the site checks. Package sitecheck is the leader's.
 //
 // It reads where a task listens from /proc and never connects to find out, because programs such as MySQL block a
 // host that connects and hangs up. It requests a site only over connections to one task: it resolves no name,
 // follows no redirect to another host, and returns nothing of a response but its status and the dates of its certificate.
-package siteprobe
+package sitechecknode

@@ -1,4 +1,4 @@
-package siteprobe
+package sitechecknode
 
 import (
 	"context"

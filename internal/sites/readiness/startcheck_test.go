@@ -1,4 +1,4 @@
-package startcheck
+package readiness
 
 import (
 	"testing"
