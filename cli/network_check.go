@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/netfault"
 	"skep/internal/sys/escape"
 )
 

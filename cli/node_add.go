@@ -14,7 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/netfault"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/hostsetup"

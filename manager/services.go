@@ -19,19 +19,19 @@ import (
 	"skep/internal/data/inventory"
 	"skep/internal/data/volumedefs"
 	"skep/internal/docker/enginedisk"
-	"skep/internal/docker/hostserver"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
 	"skep/internal/engine/nodelink/nodelinkserver"
 	"skep/internal/health"
 	"skep/internal/health/insight"
-	"skep/internal/health/netcheck"
 	"skep/internal/health/notify"
 	"skep/internal/images/imageserver"
 	"skep/internal/images/outdated"
 	"skep/internal/jobs/oneoff"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
+	"skep/internal/network/firewall/firewallserver"
+	"skep/internal/network/netcheck"
 	"skep/internal/placement"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/sites/sitehold"
@@ -81,7 +81,7 @@ type services struct {
 	disks      *enginedisk.Server
 	network    *netcheck.Server
 	sites      *sitecheck.Server
-	hosts      *hostserver.Server
+	hosts      *firewallserver.Server
 	stacks     *stack.Server
 	inventory  *inventory.Server
 	mover      *move.Mover
@@ -123,7 +123,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		images:   images,
 		network:  network,
 		sites:    sites,
-		hosts:    &hostserver.Server{Store: m.store, Stop: m.stopping},
+		hosts:    &firewallserver.Server{Store: m.store, Stop: m.stopping},
 		stacks:   m.newStacks(reports, registries, images, sites, backups),
 		notify:   notifications,
 		logins:   registries,

@@ -15,12 +15,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/loopback"
 	"skep/internal/engine/localengine"
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/enginestop"
-	"skep/internal/machine/hostnet"
-	"skep/internal/machine/overlays"
+	"skep/internal/network/firewall/firewallnode"
+	"skep/internal/network/loopback"
+	"skep/internal/network/overlays"
 	"skep/internal/state/pair"
 )
 
@@ -44,9 +44,9 @@ type pairer struct {
 	readSocket *dockerSocket
 	paused     func() bool
 	wakeup     chan struct{}
-	loopback   *loopback.Server // nil without Config.Engine
-	overlays   *overlays.Keeper // likewise
-	network    *hostnet.Keeper  // nil without that and Config.FirewallFile
+	loopback   *loopback.Server     // nil without Config.Engine
+	overlays   *overlays.Keeper     // likewise
+	network    *firewallnode.Keeper // nil without that and Config.FirewallFile
 
 	// record is this node's last known pairing record.
 	record atomic.Pointer[pair.Record]
@@ -181,7 +181,7 @@ func (p *pairer) stopEngineTasks(ctx context.Context, nodeID string) error {
 	return enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), nodeID, p.cfg.Log)
 }
 
-// linkedNode implements enginelink.Node and hostnet.Node.
+// linkedNode implements enginelink.Node and firewallnode.Node.
 type linkedNode struct{ *pairer }
 
 // DialManager prefers the local manager. An engine that joins through it advertises the
@@ -229,9 +229,9 @@ func (p linkedNode) LostAddress(ip string) (lost bool) {
 	return lost
 }
 
-func (linkedNode) HasAddress(ip string) bool { return hostnet.HasAddress(ip) }
+func (linkedNode) HasAddress(ip string) bool { return firewallnode.HasAddress(ip) }
 
-func (linkedNode) SourceTowards(host string) string { return hostnet.SourceTowards(host) }
+func (linkedNode) SourceTowards(host string) string { return firewallnode.SourceTowards(host) }
 
 func (p linkedNode) AddressedStart() time.Time {
 	s, _ := p.dir.load() // zero means unknown

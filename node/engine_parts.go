@@ -15,9 +15,9 @@ import (
 	"skep/internal/machine/engineevents"
 	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
-	"skep/internal/machine/loopbacktasks"
 	"skep/internal/machine/mountinspect"
 	"skep/internal/machine/mover"
+	"skep/internal/network/loopback/loopbacknode"
 )
 
 // engineParts holds the components that act on the paired engine and share its state.
@@ -31,7 +31,7 @@ type engineParts struct {
 	inspector *mountinspect.Inspector
 	carrier   *anonymousnode.Carrier
 	mover     *mover.Mover
-	loopback  *loopbacktasks.Source
+	loopback  *loopbacknode.Source
 	events    *engineevents.Follower
 }
 
@@ -52,7 +52,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 		inspector: &mountinspect.Inspector{Engine: engine, Folders: folders, Log: log},
 		carrier:   &anonymousnode.Carrier{Engine: engine},
 		mover:     &mover.Mover{Engine: engine, Folders: folders, Secrets: secrets},
-		loopback:  &loopbacktasks.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
+		loopback:  &loopbacknode.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
 		reporter: &inventorynode.Reporter{
 			Engine: engine, Listings: listings, Kills: kills, Folders: folders, Compose: compose, Images: images,
 			PausedByBackup: dir.pausedByBackup, CheckAssumptions: new(enginecheck.Checker).Examine, Log: log,
@@ -132,7 +132,7 @@ func (d *stateDir) editTemporaryFolders(edit func(*[]string) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.TemporaryFolders) })
 }
 
-// editLoopbackImages implements loopbacktasks.Source.EditImages.
+// editLoopbackImages implements loopbacknode.Source.EditImages.
 func (d *stateDir) editLoopbackImages(edit func(*[]string) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.LoopbackImages) })
 }

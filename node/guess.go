@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/machine/hostnet"
+	"skep/internal/network/firewall/firewallnode"
 	shared "skep/internal/state"
 )
 
@@ -84,7 +84,7 @@ func overlayMTU(all []hostAddr, ip string) uint32 {
 // returns nil if they are all on the interface of chosen.
 func describeCandidates(all []hostAddr, chosen netip.Addr) []string {
 	usable := slices.DeleteFunc(slices.Clone(all), func(a hostAddr) bool {
-		return hostnet.IsDockerBridge(a.iface) || !a.ip.IsGlobalUnicast()
+		return firewallnode.IsDockerBridge(a.iface) || !a.ip.IsGlobalUnicast()
 	})
 	chosenIface := ""
 	if i := slices.IndexFunc(usable, func(a hostAddr) bool { return a.ip == chosen }); i >= 0 {

@@ -6,31 +6,30 @@ import (
 	"net"
 	"sync"
 
-	"skep/internal/docker/encryption"
-	"skep/internal/machine/enginerules"
-	"skep/internal/machine/hostnet"
-	"skep/internal/machine/wireguard"
+	"skep/internal/network/encryption"
+	"skep/internal/network/encryption/encryptionnode"
+	"skep/internal/network/firewall/firewallnode"
 )
 
 // newKeeper returns what looks after the machine's network, or nil if this node has neither an engine nor a table.
-func (n *node) newKeeper(p *pairer) *hostnet.Keeper {
+func (n *node) newKeeper(p *pairer) *firewallnode.Keeper {
 	if n.engine == nil && n.firewall == nil {
 		return nil
 	}
-	k := &hostnet.Keeper{Node: linkedNode{p}, Table: n.firewall, Tunnel: n.wireguard, Log: n.cfg.Log}
+	k := &firewallnode.Keeper{Node: linkedNode{p}, Table: n.firewall, Tunnel: n.wireguard, Log: n.cfg.Log}
 	if n.engine != nil {
-		k.Engine = &enginerules.Reader{Engine: n.engine}
+		k.Engine = &firewallnode.Reader{Engine: n.engine}
 	}
 	return k
 }
 
-// Connect implements hostnet.Node.
-func (p linkedNode) Connect() (hostnet.Conn, error) {
+// Connect implements firewallnode.Node.
+func (p linkedNode) Connect() (firewallnode.Conn, error) {
 	conn, _, err := p.DialManager()
 	return conn, err
 }
 
-// SeedAddresses implements hostnet.Node.
+// SeedAddresses implements firewallnode.Node.
 func (p linkedNode) SeedAddresses(ctx context.Context) []string {
 	addr := p.role.addr.Load()
 	if addr == nil {
@@ -70,7 +69,7 @@ func (n *node) removeTunnels() {
 // network keeps its MTU.
 func (n *node) foundingMTU(dataPathAddr string) uint32 {
 	mtu := overlayMTU(hostAddrs(), dataPathAddr)
-	if n.wireguard.Unavailable() != "" || wireguard.PathIsEncrypted(dataPathAddr) {
+	if n.wireguard.Unavailable() != "" || encryptionnode.PathIsEncrypted(dataPathAddr) {
 		return mtu
 	}
 	return encryption.MTUOver(mtu)

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"sync"
 
-	"skep/internal/machine/hostnet"
+	"skep/internal/network/firewall/firewallnode"
 )
 
 // A machine may boot before its router, and get its address only later. A manager without Config.Advertise then starts
@@ -41,7 +41,7 @@ func (n *node) chooseAddr(ctx context.Context) (addr netip.Addr, missing bool) {
 	if !replaces(source, last) {
 		n.cfg.Log.WarnContext(ctx, "no default route: advertising the previous address until the machine has one; "+
 			"to choose another, set --advertise-addr", slog.Any("addr", last))
-		return last, !hostnet.HasAddress(last.String())
+		return last, !firewallnode.HasAddress(last.String())
 	}
 	n.warnOfGuess(ctx, source)
 	if source.IsLoopback() || source == last {
@@ -64,7 +64,7 @@ func (n *node) untilOtherAddr(ctx context.Context, awaited netip.Addr) (_ contex
 	watching.Go(func() {
 		for await(ctx, interfacePoll, nil, nil) {
 			source := defaultSource() // read first, so that the awaited address never counts as another
-			if hostnet.HasAddress(awaited.String()) {
+			if firewallnode.HasAddress(awaited.String()) {
 				return
 			}
 			if replaces(source, awaited) {

@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/machine/overlays"
+	"skep/internal/network/overlays"
 	"skep/model"
 	"skep/rpc"
 )

@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/machine/hostnet"
-	"skep/internal/machine/nftables"
+	"skep/internal/network/firewall/firewallnode"
+	"skep/internal/network/nftables"
 	"skep/manager"
 	"skep/raft"
 	"skep/rpc"
@@ -108,7 +108,7 @@ func (n *node) newManager(ctx context.Context, addr string, metrics *scopedRegis
 		}
 		cfg.Founding.Firewall = n.firewall != nil && nftables.Installed()
 		if n.engine != nil {
-			cfg.Founding.Routes = hostnet.Routes()
+			cfg.Founding.Routes = firewallnode.Routes()
 			host, _ := splitOptionalPort(addr)
 			cfg.Founding.MTU = n.foundingMTU(cmp.Or(n.cfg.DataPathAddr, host))
 		}

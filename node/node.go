@@ -18,16 +18,16 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/internal/data/fencing/fencingnode"
-	"skep/internal/docker/ipvs"
 	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/images/layers"
-	"skep/internal/machine/hostnet"
-	"skep/internal/machine/ipv6relay"
-	"skep/internal/machine/overlays"
-	"skep/internal/machine/wireguard"
 	"skep/internal/machine/worker"
+	"skep/internal/network/encryption/encryptionnode"
+	"skep/internal/network/firewall/firewallnode"
+	"skep/internal/network/ipv6relay"
+	"skep/internal/network/ipvs"
+	"skep/internal/network/overlays"
 	"skep/internal/state/pair"
 	"skep/internal/sys/loghandler"
 	"skep/rpc"
@@ -56,8 +56,8 @@ type node struct {
 	leaving     *leaveState
 	grpcMetrics *rpc.Metrics
 	engine      *localengine.Engine // nil without Config.Engine
-	firewall    *hostnet.Table      // nil without Config.FirewallFile
-	wireguard   *wireguard.Tunnel
+	firewall    *firewallnode.Table // nil without Config.FirewallFile
+	wireguard   *encryptionnode.Tunnel
 	relay       *ipv6relay.Keeper // nil unless keepRelay has started one
 	dockerAPI   *dockerSocket     // nil without Config.DockerAPI
 	readSocket  *dockerSocket     // nil if it is not served
@@ -128,9 +128,9 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	if cfg.FirewallFile != "" {
-		n.firewall = hostnet.OpenTable(cfg.FirewallFile)
+		n.firewall = firewallnode.OpenTable(cfg.FirewallFile)
 	}
-	n.wireguard = wireguard.Open(cfg.FirewallFile, n.engine != nil, cfg.Log)
+	n.wireguard = encryptionnode.Open(cfg.FirewallFile, n.engine != nil, cfg.Log)
 	if n.engine != nil {
 		n.parts = newEngineParts(n.engine, n.dir, n.hostFilesDir(), cfg.Log)
 	}

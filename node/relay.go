@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"os"
 
-	"skep/internal/machine/ipv6relay"
+	"skep/internal/network/ipv6relay"
 )
 
 // keepRelay keeps the relay for IPv6 visitors running, if swarmd may change the machine's rules. It does not wait for the

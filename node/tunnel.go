@@ -18,11 +18,11 @@ import (
 	"skep/internal/engine/nodelink"
 	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/engine/taskfiles"
-	"skep/internal/health/netprobe"
 	"skep/internal/machine/enginelink"
 	"skep/internal/machine/exchange"
 	"skep/internal/machine/hiddencontainers"
 	"skep/internal/machine/writablelayer"
+	"skep/internal/network/netcheck/netchecknode"
 	"skep/internal/sites/sitecheck/sitechecknode"
 	"skep/model"
 )
@@ -73,7 +73,7 @@ func (n *node) newResponder() *nodelinknode.Responder {
 
 // probeNetwork is the [nodelinknode.Prober] of a node with an engine.
 func (n *node) probeNetwork(ctx context.Context, first *skep.NodeProbe, next <-chan *skep.NodeProbe, reply func(*skep.NodeProbed) error) error {
-	return netprobe.Serve(ctx, enginelink.Gossip{Engine: n.engine}, first, next, reply)
+	return netchecknode.Serve(ctx, enginelink.Gossip{Engine: n.engine}, first, next, reply)
 }
 
 // hostFilesDir returns where the tasks with host settings have their secrets and configs. Its name belongs to the

@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"skep/agent/exec/process"
-	"skep/internal/machine/ipv6relay"
 	"skep/internal/machine/worker"
+	"skep/internal/network/ipv6relay"
 )
 
 func main() {

@@ -5,13 +5,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skep/internal/machine/wireguard"
+	"skep/internal/network/encryption/encryptionnode"
 	shared "skep/internal/state"
 )
 
 func tunnelsCommand() *cobra.Command {
 	var firewallFile string
-	open := func() *wireguard.Tunnel { return wireguard.Open(firewallFile, true, slog.New(slog.DiscardHandler)) }
+	open := func() *encryptionnode.Tunnel {
+		return encryptionnode.Open(firewallFile, true, slog.New(slog.DiscardHandler))
+	}
 	c := &cobra.Command{
 		Use: "tunnels", Short: "Restore or remove the WireGuard tunnels while swarmd is stopped", Args: cobra.NoArgs,
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api/skep"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/netfault"
 	"skep/model"
 )
 

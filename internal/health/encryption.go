@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/docker/encryption"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/encryption"
+	"skep/internal/network/netfault"
 	"skep/internal/observe/problem"
 	"skep/model"
 )

@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/docker/firewall"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/firewall"
+	"skep/internal/network/gossipwire"
+	"skep/internal/network/netfault"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
-	"skep/internal/state/gossipwire"
 	"skep/model"
 )
 

@@ -1,7 +1,7 @@
 package health
 
 import (
-	"skep/internal/docker/ipvs"
+	"skep/internal/network/ipvs"
 	"skep/internal/observe/problem"
 )
 

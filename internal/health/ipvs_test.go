@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/docker/ipvs"
+	"skep/internal/network/ipvs"
 	"skep/internal/sites/site"
 	"skep/store"
 )

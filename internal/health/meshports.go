@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/internal/observe/problem"
 	"skep/internal/placement"
 	"skep/internal/state"

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/netfault"
 	"skep/internal/observe/problem"
 	"skep/store"
 )

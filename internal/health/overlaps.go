@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/docker/firewall"
+	"skep/internal/network/firewall"
 	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/manager/allocator"

@@ -11,7 +11,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/mounts"
 	"skep/internal/data/transfer"
-	"skep/internal/docker/loopback"
+	"skep/internal/network/loopback"
 	"skep/internal/placement"
 	"skep/internal/service/pin"
 	"skep/internal/sites/site"

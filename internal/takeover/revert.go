@@ -16,7 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/internal/service/fit"
 	"skep/internal/state/pair"
 	"skep/model"

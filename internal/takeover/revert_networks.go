@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/model"
 	"skep/store"
 )

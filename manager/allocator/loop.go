@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/model"
 	"skep/store"
 	"skep/store/loop"

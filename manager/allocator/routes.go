@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"skep/internal/docker/firewall"
+	"skep/internal/network/firewall"
 	"skep/model"
 	"skep/store"
 )

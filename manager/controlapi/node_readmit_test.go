@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/firewall"
+	"skep/internal/network/firewall"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"

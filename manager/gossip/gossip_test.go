@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/networkdb"
-	"skep/internal/state/gossipwire"
+	"skep/internal/network/gossipwire"
 	"skep/internal/testing/testhost"
 )
 

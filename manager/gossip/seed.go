@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"skep/api"
-	"skep/internal/state/gossipwire"
+	"skep/internal/network/gossipwire"
 )
 
 const (

@@ -2,7 +2,7 @@ package orchestrator
 
 import (
 	"skep/api"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/internal/state"
 	"skep/model"
 )

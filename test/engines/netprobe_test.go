@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/netprobe"
-	"skep/internal/state/gossipwire"
+	"skep/internal/network/gossipwire"
+	"skep/internal/network/netcheck/netchecknode"
 )
 
 // probedEngine stands in for an engine on the loopback interface.
@@ -47,7 +47,7 @@ func TestProbePackets(t *testing.T) {
 			var serving sync.WaitGroup
 			serving.Go(func() {
 				defer close(answers)
-				failure = netprobe.Serve(t.Context(), engine, &skep.NodeProbe{Round: round}, steps,
+				failure = netchecknode.Serve(t.Context(), engine, &skep.NodeProbe{Round: round}, steps,
 					func(answer *skep.NodeProbed) error { answers <- answer; return nil })
 			})
 			t.Cleanup(serving.Wait)

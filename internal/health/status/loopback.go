@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/loopback"
+	"skep/internal/network/loopback"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"

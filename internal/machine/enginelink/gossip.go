@@ -7,7 +7,7 @@ import (
 	"skep/internal/engine/localengine"
 )
 
-// Gossip implements netprobe.Engine.
+// Gossip implements netchecknode.Engine.
 type Gossip struct {
 	Engine *localengine.Engine
 }

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/docker/loopback"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/hostnet"
+	"skep/internal/network/firewall/firewallnode"
+	"skep/internal/network/loopback"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/backoff"
@@ -82,7 +82,7 @@ type Link struct {
 	// Loopback, if set, returns the loopback ports that are open, and why any other is not.
 	Loopback func() (state.OpenPorts, error)
 	// Network learns the engine's addresses, and has the firewalls of the other nodes admit them.
-	Network *hostnet.Keeper
+	Network *firewallnode.Keeper
 	// StopTasks stops the tasks of the engine, which is the node nodeID, with their grace periods, so that the leader replaces them.
 	StopTasks func(ctx context.Context, nodeID string) error
 	// Restored is set from a restore of this manager until its first pairing.
@@ -297,21 +297,21 @@ func (l *Link) join(ctx context.Context, conn *grpc.ClientConn, m Membership, ma
 func (l *Link) announce(ctx context.Context, conn *grpc.ClientConn, advertise, managerAddr string) error {
 	managerHost, _, _ := net.SplitHostPort(managerAddr)
 	// Without an address to advertise, the engine takes the one from which it reaches the manager.
-	source := hostnet.SourceTowards(managerHost)
+	source := firewallnode.SourceTowards(managerHost)
 	addr := cmp.Or(advertise, source)
 	arrival := l.arrival()
-	l.Network.Tunnel.SetAddresses(addr, cmp.Or(l.DataPathAddr, addr), arrival != hostnet.Member)
+	l.Network.Tunnel.SetAddresses(addr, cmp.Or(l.DataPathAddr, addr), arrival != firewallnode.Member)
 	return l.Network.Announce(ctx, conn, arrival, advertise, l.DataPathAddr, source)
 }
 
-func (l *Link) arrival() hostnet.Arrival {
+func (l *Link) arrival() firewallnode.Arrival {
 	switch {
 	case l.Restored != nil: // it is still paired with the lost machine's engine
-		return hostnet.RestoredManager
+		return firewallnode.RestoredManager
 	case l.Node.EngineID() == "":
-		return hostnet.NewMachine
+		return firewallnode.NewMachine
 	}
-	return hostnet.Member
+	return firewallnode.Member
 }
 
 // log logs a problem, or its end, once.

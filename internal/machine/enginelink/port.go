@@ -5,8 +5,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"skep/internal/machine/hostnet"
-	"skep/internal/state/gossipwire"
+	"skep/internal/network/firewall/firewallnode"
+	"skep/internal/network/gossipwire"
 )
 
 // gossipPort checks which program holds the engine's gossip port. It reads /proc,
@@ -28,7 +28,7 @@ func (p *gossipPort) check(engineListens bool) error {
 		return nil
 	}
 	if inode != p.inode {
-		p.inode, p.owner = inode, hostnet.SocketOwner(inode)
+		p.inode, p.owner = inode, firewallnode.SocketOwner(inode)
 	}
 	if p.owner != "" && p.owner != "dockerd" {
 		return fmt.Errorf("port %d, which the Docker Engine needs for overlay networks, is in use by %q: stop that program", gossipwire.Port, p.owner)

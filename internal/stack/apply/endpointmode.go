@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/ipvs"
+	"skep/internal/network/ipvs"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"

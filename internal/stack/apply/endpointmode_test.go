@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/ipvs"
+	"skep/internal/network/ipvs"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/store"

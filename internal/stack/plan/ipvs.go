@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/ipvs"
+	"skep/internal/network/ipvs"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/remark"
 	"skep/internal/state"

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/netfault"
 	"skep/internal/stack/apply"
 	"skep/internal/state"
 	"skep/store"

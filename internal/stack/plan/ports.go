@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/internal/sites/site"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/observe/netfault"
+	"skep/internal/network/netfault"
 )
 
 // PreviewUpdate reports what updating one service would do to its local data and its only replica, and which

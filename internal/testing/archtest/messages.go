@@ -28,7 +28,7 @@ var messageReaders = []string{
 	"internal/health/explain/missingpath.go",
 	"internal/health/image_pulls.go",
 	"internal/machine/exchange/gpu.go",
-	"internal/machine/overlays/stranded.go",
+	"internal/network/overlays/stranded.go",
 	"internal/stack/ship/tags.go",
 	"manager/dispatcher/kills.go",
 	"manager/scheduler/hostport.go",

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/docker/ingress"
+	"skep/internal/network/ingress"
 	"skep/model"
 	"skep/store"
 )

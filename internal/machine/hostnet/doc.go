@@ -1,7 +1,0 @@
-// Package hostnet looks after the network of a swarmd's machine. A [Keeper] reports its addresses and routes to the
-// leader, and keeps the nftables table "inet swarmd" as the leader says. Package firewall lists the guarantees.
-// It also passes the reports and plans of package wireguard on.
-//
-// Only a [Table] changes anything, and only that one table. A Keeper has none unless swarmd is given a file for it,
-// so no test and no swarmd that is started by hand changes the machine's rules by default.
-package hostnet

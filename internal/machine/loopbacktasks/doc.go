@@ -1,2 +1,0 @@
-// Package loopbacktasks finds the engine's tasks that have loopback ports, for the loopback.Server that serves those ports.
-package loopbacktasks

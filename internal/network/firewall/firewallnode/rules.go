@@ -1,0 +1,154 @@
+package firewallnode
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/moby/moby/client"
+	"github.com/prometheus/procfs"
+
+	"skep/api/skep"
+	"skep/internal/engine/localengine"
+	"skep/internal/network/nftables"
+)
+
+// meshRule matches the rule with which an engine before 29.8 passes a TCP port to the routing mesh. It has none
+// for IPv6, where dockerd reserves the port with a listener that never accepts.
+var meshRule = regexp.MustCompile(`(?m)^-A DOCKER-INGRESS .*-p tcp .*--dport (\d+) .*-j DNAT`)
+
+// forwardRule matches the rule that leads forwarded packets to the engine's chains.
+var forwardRule = regexp.MustCompile(`(?m)^-A FORWARD .*-j DOCKER(-FORWARD)?$`)
+
+// bridgesTable has the rules of an engine with the nftables backend.
+const bridgesTable = "docker-bridges"
+
+// Reader reads the firewall rules of an engine, and changes none. It implements Engine. Calls must not overlap.
+type Reader struct {
+	Engine *localengine.Engine
+	// heldByEngine says for each port of the mesh that has an IPv6 listener whether that is dockerd. Finding the
+	// owner is expensive.
+	heldByEngine map[uint16]bool
+}
+
+// Managers returns the addresses of the managers that the engine follows.
+func (r *Reader) Managers(ctx context.Context) ([]string, error) {
+	info, err := r.Engine.Info(ctx)
+	var addrs []string
+	for _, peer := range info.Swarm.RemoteManagers {
+		addrs = append(addrs, peer.Addr)
+	}
+	return addrs, err
+}
+
+// Backend returns the firewall backend that the engine had when it last answered.
+func (r *Reader) Backend() skep.HostNetwork_FirewallBackend { return r.Engine.Backend() }
+
+// InspectRules looks for what keeps traffic from the engine's published ports.
+func (r *Reader) InspectRules(ctx context.Context) (RuleFaults, error) {
+	ctx, cancel := context.WithTimeout(ctx, localengine.InfoTimeout)
+	defer cancel()
+	info, err := r.Engine.Info(ctx)
+	if err != nil {
+		return RuleFaults{}, err
+	}
+	bridge, err := r.Engine.Docker(ctx).NetworkInspect(ctx, "bridge", client.NetworkInspectOptions{})
+	if err != nil {
+		return RuleFaults{}, err
+	}
+	name := bridge.Network.Options["com.docker.network.bridge.name"]
+	if _, err := net.InterfaceByName(name); err != nil {
+		return RuleFaults{}, fmt.Errorf("the engine's bridge %q is not in this network namespace: %w", name, err)
+	}
+	// An engine that may not write rules turns this option off.
+	masquerades := bridge.Network.Options["com.docker.network.bridge.enable_ip_masquerade"] == "true"
+	if localengine.UsesNftables(info) {
+		return inspectNftables(ctx, masquerades)
+	}
+	out, err := exec.CommandContext(ctx, "iptables-save").Output()
+	if err != nil {
+		return RuleFaults{}, fmt.Errorf("list the rules of iptables: %w", err)
+	}
+	rules := string(out)
+	flushed := !hasSourceNAT(rules, name) || dropsForwarded(rules)
+	return RuleFaults{Missing: masquerades && flushed, Hanging: r.hangingPorts(meshPorts(rules))}, nil
+}
+
+// inspectNftables need not look for a particular rule, because such an engine writes its whole table again when a change fails.
+func inspectNftables(ctx context.Context, masquerades bool) (RuleFaults, error) {
+	hasRules, err := nftables.HasIPv4Rules(bridgesTable)
+	if err != nil {
+		return RuleFaults{}, fmt.Errorf("list the table ip %s: %w", bridgesTable, err)
+	}
+	filter, _ := exec.CommandContext(ctx, "iptables-save", "-t", "filter").Output() // such a machine need not have iptables
+	dropped := blocksPublishedPorts(string(filter), Uplinks())
+	return RuleFaults{Missing: masquerades && !hasRules, ForwardDropped: dropped}, nil
+}
+
+// ForwardingOff reports whether net.ipv4.ip_forward is 0. Only an engine with the iptables backend turns that on.
+func (r *Reader) ForwardingOff() bool {
+	value, _ := os.ReadFile("/proc/sys/net/ipv4/ip_forward") // an unreadable value proves nothing
+	return strings.TrimSpace(string(value)) == "0"
+}
+
+// hasSourceNAT looks for the rule of the default bridge, which an engine writes only when it starts. Its other rules
+// return one by one, with each new container.
+func hasSourceNAT(rules, bridge string) bool {
+	for rule := range strings.Lines(rules) {
+		if strings.HasPrefix(rule, "-A POSTROUTING ") && strings.Contains(rule, " ! -o "+bridge+" ") {
+			return true
+		}
+	}
+	return false
+}
+
+// dropsForwarded recognizes a flush of the filter table alone, which keeps the policy that the engine has set.
+func dropsForwarded(rules string) bool {
+	return strings.Contains(rules, ":FORWARD DROP ") && !forwardRule.MatchString(rules)
+}
+
+func meshPorts(rules string) []uint16 {
+	var ports []uint16
+	for _, match := range meshRule.FindAllStringSubmatch(rules, -1) {
+		if port, err := strconv.ParseUint(match[1], 10, 16); err == nil {
+			ports = append(ports, uint16(port))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
+// hangingPorts leaves out the ports on which another program serves IPv6.
+func (r *Reader) hangingPorts(mesh []uint16) []uint16 {
+	maps.DeleteFunc(r.heldByEngine, func(port uint16, _ bool) bool { return !slices.Contains(mesh, port) })
+	if len(r.heldByEngine) < len(mesh) {
+		r.findListeners(mesh)
+	}
+	return slices.DeleteFunc(mesh, func(port uint16) bool { return !r.heldByEngine[port] })
+}
+
+func (r *Reader) findListeners(mesh []uint16) {
+	const listening = 0x0a
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return
+	}
+	if r.heldByEngine == nil {
+		r.heldByEngine = map[uint16]bool{}
+	}
+	//nolint:staticcheck // deprecated for its cost, which is paid only until a port's listener is known
+	sockets, _ := proc.NetTCP6() // IPv6 may be disabled
+	for _, s := range sockets {
+		port := uint16(s.LocalPort)
+		if _, known := r.heldByEngine[port]; !known && s.St == listening && slices.Contains(mesh, port) {
+			r.heldByEngine[port] = SocketOwner(s.Inode) == "dockerd"
+		}
+	}
+}
