@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 )

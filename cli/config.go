@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/model"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/model/swarmname"
 )
 

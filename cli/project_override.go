@@ -6,8 +6,8 @@ import (
 	"io"
 	"path/filepath"
 
+	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/compose"
 	"skep/internal/sys/escape"
 )
 

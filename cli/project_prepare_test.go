@@ -12,8 +12,8 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 )
 

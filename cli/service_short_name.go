@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/model/swarmname"
 )
 

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/data/copiedfiles"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 )

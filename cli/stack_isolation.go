@@ -3,8 +3,8 @@ package cli
 import (
 	"slices"
 
+	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 )
 

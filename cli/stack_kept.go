@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/model"

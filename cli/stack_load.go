@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/compose"
 	"skep/internal/stack/imagechoice"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/hostsettings"
-	"skep/internal/docker/reservednames"
+	"skep/internal/project/hostsettings"
+	"skep/internal/project/reservednames"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/sys/escape"

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // localNodeID returns the ID of the node on this machine. It waits while a new machine is being paired, because that

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/compose"
 	"skep/internal/sys/escape"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 )

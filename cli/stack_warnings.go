@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/project/compose"
 	"skep/internal/service/describe"
-	"skep/internal/stack/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"

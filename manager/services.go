@@ -32,7 +32,7 @@ import (
 	"skep/internal/move"
 	"skep/internal/network/firewall/firewallserver"
 	"skep/internal/network/netcheck"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack"

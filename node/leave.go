@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/docker/reservednames"
+	"skep/internal/project/reservednames"
 	"skep/manager"
 	"skep/model"
 )

@@ -12,9 +12,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/reservednames"
-	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/machine/enginelink"
+	"skep/internal/project/reservednames"
+	"skep/internal/project/reservednames/reservednamesnode"
 	"skep/internal/takeover"
 )
 

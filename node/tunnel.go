@@ -14,15 +14,14 @@ import (
 	"skep/agent/exec"
 	"skep/api/skep"
 	"skep/internal/data/fencing/fencingnode"
-	"skep/internal/docker/reservednames/reservednamesnode"
 	"skep/internal/engine/nodelink"
 	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/engine/taskfiles"
 	"skep/internal/machine/enginelink"
-	"skep/internal/machine/exchange"
-	"skep/internal/machine/hiddencontainers"
-	"skep/internal/machine/writablelayer"
 	"skep/internal/network/netcheck/netchecknode"
+	"skep/internal/project/hostsettings/hostsettingsnode"
+	"skep/internal/project/keptfiles/keptfilesnode"
+	"skep/internal/project/reservednames/reservednamesnode"
 	"skep/internal/sites/sitecheck/sitechecknode"
 	"skep/model"
 )
@@ -43,13 +42,13 @@ func (n *node) newResponder() *nodelinknode.Responder {
 	var readImage func(context.Context, *skep.ReadNodeImageRequest, io.Writer) error
 	if n.engine != nil {
 		readImage = n.engine.ReadImage
-		handOver = writablelayer.New(n.engine).HandOver
-		reveal = hiddencontainers.NewRevealer(n.engine.Docker).Reveal
+		handOver = keptfilesnode.New(n.engine).HandOver
+		reveal = keptfilesnode.NewRevealer(n.engine.Docker).Reveal
 		n.names = reservednamesnode.NewHolder(n.engine.Docker, n.cfg.Log)
 		reserveNames = n.names.Serve
 		n.guard = fencingnode.New(n.engine, n.cfg.Log)
 		guard = n.guard.Serve
-		host = exchange.New(n.engine.Docker, n.hostFilesDir()).Serve
+		host = hostsettingsnode.New(n.engine.Docker, n.hostFilesDir()).Serve
 		disk = n.parts.responderDisk()
 		probe = n.probeNetwork
 		move = n.parts.mover.Move

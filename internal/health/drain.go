@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/state"
 	"skep/internal/workload/silence"
 )

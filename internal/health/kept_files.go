@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/docker/keptfiles"
 	"skep/internal/observe/problem"
+	"skep/internal/project/keptfiles"
 	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"

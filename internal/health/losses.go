@@ -13,7 +13,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/transfer"
 	"skep/internal/observe/problem"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/fit"
 	"skep/internal/sites/site"
 	"skep/internal/state"

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/internal/network/ingress"
 	"skep/internal/observe/problem"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/state"
 	"skep/store"
 )

@@ -7,7 +7,7 @@ import (
 
 	"skep/internal/data/claims"
 	"skep/internal/observe/problem"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

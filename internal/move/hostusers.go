@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/model"
 	"skep/store"
 )

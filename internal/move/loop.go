@@ -16,7 +16,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/mounts"
 	"skep/internal/data/transfer"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"

@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/mounts"
 	"skep/internal/data/transfer"
 	"skep/internal/engine/olderengine"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/depends"
 	"skep/internal/state"
 	"skep/internal/state/pair"

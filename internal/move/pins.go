@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/mounts"
 	"skep/internal/data/transfer"
 	"skep/internal/network/loopback"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/pin"
 	"skep/internal/sites/site"
 	"skep/internal/state"

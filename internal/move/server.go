@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/transfer"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/model"
 	"skep/store"
 	"skep/store/collection"

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/data/mounts"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/pin"
 	"skep/internal/sites/site"
 	"skep/internal/state"

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/data/transfer"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/describe"
 	"skep/internal/state"
 	"skep/model"

@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"

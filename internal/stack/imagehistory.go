@@ -15,7 +15,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/docker/pairserver"
 	"skep/internal/images/autoupdate"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/stack/history"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/plan"

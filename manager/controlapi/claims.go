@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/data/mounts"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/model"
 	"skep/store"
 )

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"

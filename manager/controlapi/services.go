@@ -7,9 +7,9 @@ import (
 
 	"skep/api"
 	"skep/internal/data/mounts"
-	"skep/internal/docker/hostsettings"
 	"skep/internal/docker/logins"
 	"skep/internal/network/ingress"
+	"skep/internal/project/hostsettings"
 	"skep/internal/service/completion"
 	"skep/internal/state"
 	"skep/model"

@@ -11,9 +11,9 @@ import (
 	"skep/internal/data/copiedfiles"
 	"skep/internal/data/hostname"
 	"skep/internal/engine/olderengine"
+	"skep/internal/project/ownnames"
 	"skep/internal/sites/readiness"
 	"skep/internal/state/pair"
-	"skep/internal/workload/ownnames"
 	"skep/model"
 	"skep/store"
 )

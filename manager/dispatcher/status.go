@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/fencing"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/internal/service/converge"
 	"skep/internal/sites/readiness"
 	"skep/internal/state"

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/depends"
 	"skep/internal/service/stopdelay"
 	"skep/model"

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/docker/keptfiles"
 	"skep/internal/engine/enginesafe"
+	"skep/internal/project/keptfiles"
 	"skep/internal/service/taskhistory"
 	"skep/internal/state"
 	"skep/model"

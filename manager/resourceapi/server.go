@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/docker/hostsettings"
 	"skep/internal/engine/enginesafe"
+	"skep/internal/project/hostsettings"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"

@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/internal/data/claims"
 	"skep/internal/data/hostname"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/data/claims"
-	"skep/internal/docker/keptfiles"
+	"skep/internal/project/keptfiles"
 	"skep/model"
 	"skep/store"
 	"skep/store/loop"

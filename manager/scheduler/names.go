@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/internal/data/hostname"
-	"skep/internal/workload/ownnames"
+	"skep/internal/project/ownnames"
 	"skep/model"
 )
 

@@ -14,8 +14,8 @@ import (
 )
 
 // keyFiles holds files that use every key of docker stack deploy, which a test in
-// internal/stack/compose checks against Docker's schema.
-const keyFiles = "../../internal/stack/compose/testdata/keys"
+// internal/project/compose checks against Docker's schema.
+const keyFiles = "../../internal/project/compose/testdata/keys"
 
 // TestStackFiles deploys the same files with each docker CLI in PATH and with swarmctl, in both
 // orders. The second command must change nothing.

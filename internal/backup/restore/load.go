@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/transfer"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/data/mounts"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/fit"
 	"skep/internal/state"
 	"skep/internal/state/pair"

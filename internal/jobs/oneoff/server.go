@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/model"
 	"skep/store"
 )

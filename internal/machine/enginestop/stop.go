@@ -18,7 +18,7 @@ import (
 
 	"skep/agent"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/hiddencontainers"
+	"skep/internal/project/keptfiles/keptfilesnode"
 	"skep/model"
 )
 
@@ -100,7 +100,7 @@ func (s *stopper) run(ctx context.Context) error {
 func (s *stopper) hide(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, hideTimeout)
 	defer cancel()
-	if err := hiddencontainers.Hide(ctx, s.docker); err != nil {
+	if err := keptfilesnode.Hide(ctx, s.docker); err != nil {
 		s.log.WarnContext(ctx, "Docker may delete the files and logs of some containers", slog.Any("error", err))
 	}
 }

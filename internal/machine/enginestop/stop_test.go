@@ -43,7 +43,7 @@ func (e *fakeEngine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = e.info
 	case path == "containers/json":
 		answer = e.containers
-	case strings.HasPrefix(path, "containers/json?all=1"): // package hiddencontainers has its own tests
+	case strings.HasPrefix(path, "containers/json?all=1"): // package keptfilesnode has its own tests
 		answer = []container.Summary{}
 	default:
 		e.mu.Lock()

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/image"
 
 	"skep/api/skep"
-	"skep/internal/docker/reservednames"
 	"skep/internal/engine/localengine"
+	"skep/internal/project/reservednames"
 )
 
 // This file decides why a prune keeps an image.

@@ -10,7 +10,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/engine/localengine"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // findEdits returns the requested paths whose settings have changed since a running task mounted them. Both times come

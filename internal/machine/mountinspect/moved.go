@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/sys/mounttable"
 )
 

@@ -14,7 +14,7 @@ import (
 	"skep/internal/data/hostfolders"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskfiles"
-	"skep/internal/machine/writablelayer"
+	"skep/internal/project/keptfiles/keptfilesnode"
 	"skep/model"
 )
 
@@ -33,12 +33,12 @@ func (m *Mover) Move(
 ) (*skep.NodeMoveReply, error) {
 	switch r.GetAction() {
 	case skep.NodeMoveRequest_MEASURE_FILES:
-		files, err := writablelayer.Measure(ctx, m.Engine, r)
+		files, err := keptfilesnode.Measure(ctx, m.Engine, r)
 		return &skep.NodeMoveReply{ContainerFiles: files}, err
 	case skep.NodeMoveRequest_SEND_FILES:
-		return &skep.NodeMoveReply{}, writablelayer.Send(ctx, m.Engine, m.Secrets, r, out)
+		return &skep.NodeMoveReply{}, keptfilesnode.Send(ctx, m.Engine, m.Secrets, r, out)
 	case skep.NodeMoveRequest_RECEIVE_FILES:
-		err := writablelayer.Receive(ctx, m.Engine, r, in)
+		err := keptfilesnode.Receive(ctx, m.Engine, r, in)
 		if err != nil && errors.Is(engineFull(err), unix.ENOSPC) {
 			return nil, model.Errorf(model.Precondition, "its disk is full: free some space there")
 		}

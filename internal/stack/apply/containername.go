@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/docker/reservednames"
+	"skep/internal/project/reservednames"
 	"skep/internal/state"
 )
 

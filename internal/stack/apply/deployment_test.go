@@ -14,8 +14,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/redact"
 	"skep/internal/docker/registry"
+	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/limit"
 	"skep/internal/stack/stacktest"
 	"skep/model"
 )
@@ -25,7 +25,7 @@ func TestMalformedStacksAreRejected(t *testing.T) {
 	foreign := stacktest.ContainerService("web", "web", 1)
 	foreign.Annotations.Labels = nil
 	var many, large []*skep.StackPart
-	for i := range limit.MaxObjects + 1 {
+	for i := range compose.MaxObjects + 1 {
 		many = append(many, stacktest.SecretPart(fmt.Sprint("s", i), "x"))
 	}
 	for i := range 17 {

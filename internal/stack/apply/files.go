@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/internal/service/fit"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"

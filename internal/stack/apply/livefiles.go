@@ -7,7 +7,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/data/mounts"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 )
 
 // mountsRecord returns the record to store with spec, or nil if it does not change. old is nil for a new service.

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/fit"
 	"skep/internal/service/pin"
 	"skep/internal/state"

@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/internal/service/pin"
 	"skep/internal/state"
 	"skep/internal/state/pair"

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/limit"
+	"skep/internal/project/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
@@ -65,7 +65,7 @@ func Receive(next func() (*skep.StackPart, error)) (*Request, error) {
 	if r.Options.GetName() == "" {
 		return nil, model.Errorf(model.Invalid, "the stack has no name: send the options first")
 	}
-	var size limit.Meter
+	var size compose.Meter
 	for {
 		part, err := next()
 		if errors.Is(err, io.EOF) {

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"

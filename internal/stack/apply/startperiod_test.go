@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/store"

@@ -5,7 +5,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/oci"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/ship"
 	"skep/internal/state"

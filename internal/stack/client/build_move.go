@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/ship"
 	"skep/internal/state"

@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // composeContainers is a manager that remembers the containers of a project.

@@ -9,8 +9,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/registry"
-	"skep/internal/placement"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
+	"skep/internal/project/placement"
 	"skep/model"
 )
 

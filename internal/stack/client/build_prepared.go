@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	stackobject "skep/internal/stack/object"
 	"skep/internal/stack/ship"
 )

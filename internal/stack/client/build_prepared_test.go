@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/ship"
 )
 

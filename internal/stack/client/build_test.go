@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 func TestServicesShareOnlyEqualBuilds(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/ship"
 	"skep/model"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/sys/escape"
 )
 

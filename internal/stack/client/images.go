@@ -6,7 +6,7 @@ import (
 	"github.com/distribution/reference"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 )
 

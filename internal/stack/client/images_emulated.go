@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/model"
 )

@@ -22,7 +22,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 	"skep/model"

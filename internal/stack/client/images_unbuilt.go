@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/stack/ship"
 	"skep/internal/state"

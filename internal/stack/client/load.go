@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/model/swarmname"
 )
 

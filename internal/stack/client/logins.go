@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/registry"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // withLogins returns the services, each with the user's login for its image.

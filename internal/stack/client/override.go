@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/stack/checkout"
-	"skep/internal/stack/compose"
+	"skep/internal/project/checkout"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/store"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/sys/escape"
 )
 

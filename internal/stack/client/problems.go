@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/plan"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/distribution/reference"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 )

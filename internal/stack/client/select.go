@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/copiedfiles"
 	"skep/internal/data/imagevolume"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/model"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/project/compose"
 	"skep/internal/service/depends"
-	"skep/internal/stack/compose"
 )
 
 func nameOf(s compose.Service) string { return s.Spec.GetAnnotations().GetName() }

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"skep/api/skep"
-	"skep/internal/stack/checkout"
+	"skep/internal/project/checkout"
 )
 
 // This file tells two projects apart that get the same name from their folders, such as shop/docker and blog/docker.

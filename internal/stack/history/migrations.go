@@ -3,7 +3,7 @@ package history
 import (
 	"time"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/store"
 	"skep/store/revision"
 )

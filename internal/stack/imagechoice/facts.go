@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/state"
 	"skep/model"
 )

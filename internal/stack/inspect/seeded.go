@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/anonymous"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/object"
 	"skep/model"
 	"skep/store"

@@ -12,8 +12,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/limit"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/manager/controlapi"
@@ -26,7 +26,7 @@ import (
 // deploys to an empty store with stand-ins for the external networks, secrets and configs, so the rules are the same as in
 // a plan.
 func CheckAlone(ctx context.Context, name string, parts []*skep.StackPart) ([]*skep.StackProblem, error) {
-	r, size := apply.NewRequest(&skep.StackOptions{Name: name}), limit.Meter{}
+	r, size := apply.NewRequest(&skep.StackOptions{Name: name}), compose.Meter{}
 	for _, part := range parts {
 		if err := size.Add(part); err != nil {
 			return nil, err

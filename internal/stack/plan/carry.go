@@ -11,7 +11,7 @@ import (
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/service/fit"
 	"skep/internal/stack/remark"
 	"skep/internal/state"

@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"

@@ -11,7 +11,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/data/mounts"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/remark"
 	"skep/store"

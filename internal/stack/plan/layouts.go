@@ -10,8 +10,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
+	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 )

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/data/claims"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/store"

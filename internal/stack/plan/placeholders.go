@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/docker/reservednames"
+	"skep/internal/project/reservednames"
 	"skep/internal/stack/remark"
 	"skep/internal/sys/escape"
 	"skep/model/swarmname"

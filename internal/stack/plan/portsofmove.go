@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/store"
 	"skep/store/swarmds"
 )

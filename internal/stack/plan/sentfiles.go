@@ -11,8 +11,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
+	"skep/internal/project/compose"
 	"skep/internal/service/pin"
-	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 )

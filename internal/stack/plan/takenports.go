@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/data/claims"
-	"skep/internal/docker/hostsettings"
+	"skep/internal/project/hostsettings"
 	"skep/internal/service/fit"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/object"

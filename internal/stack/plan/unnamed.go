@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"

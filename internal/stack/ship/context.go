@@ -10,7 +10,7 @@ import (
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 const ignoreName = ".dockerignore"

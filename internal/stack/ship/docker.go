@@ -17,7 +17,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // dockerCommand returns a call of the docker program. The nodes decide the platform, so the user's default is cleared.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // fakeDocker makes a shell script the docker program, and returns its folder.

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"skep/internal/access/keyfile"
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // readers is how many files are read at once. On a cold cache, the search mostly waits for the disk.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 const recoveryText = "SKEP_STATE_KEY='AGE-SECRET-KEY-1QQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQQ'\n"

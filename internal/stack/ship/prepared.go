@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"skep/internal/stack/checkout"
-	"skep/internal/stack/compose"
+	"skep/internal/project/checkout"
+	"skep/internal/project/compose"
 	"skep/internal/state"
 )
 

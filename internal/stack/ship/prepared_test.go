@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 func TestPreparedBuildLastsUntilItsSourcesChange(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 // settingsName matches the usual names of Compose files and files with variables, which need not be in use.

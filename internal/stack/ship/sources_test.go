@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 func TestNewerSource(t *testing.T) {

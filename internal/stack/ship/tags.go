@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"skep/internal/stack/compose"
+	"skep/internal/project/compose"
 )
 
 const tagFlag = "--tag="

@@ -20,7 +20,7 @@ var floors = [][]string{
 	{"rpc", "internal/workload"},
 	{"internal/engine/nodelink", "internal/volumes"},
 	{"internal/sites"},
-	{"internal/docker", "internal/placement"},
+	{"internal/docker", "internal/project/placement"},
 	{
 		"manager/allocator", "manager/assignments", "manager/csi", "manager/gossip", "manager/issuer",
 		"manager/orchestrator", "manager/reaper", "manager/rotator", "manager/scheduler",

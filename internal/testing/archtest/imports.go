@@ -19,7 +19,7 @@ var forbidden = map[string]string{
 }
 
 // silencesLogrus is the one package that may import logrus, to discard what its libraries log.
-const silencesLogrus = "internal/stack/compose"
+const silencesLogrus = "internal/project/compose"
 
 // Imports checks that nothing, tests included, imports a forbidden module.
 func Imports(t *Tree) []Violation {

@@ -20,7 +20,7 @@ var machineView = []string{
 // pairingCode lists the directories and files that create, verify or dissolve pairs, or keep a part of their record.
 var pairingCode = []string{
 	"internal/engine/localengine", "internal/machine/enginelink", "internal/docker/pairserver", "internal/takeover",
-	"internal/docker/hostsettings", "internal/machine/exchange", "node/engine.go", "manager/dispatcher/engines.go", "manager/dispatcher/stopping.go",
+	"internal/project/hostsettings", "internal/project/hostsettings/hostsettingsnode", "node/engine.go", "manager/dispatcher/engines.go", "manager/dispatcher/stopping.go",
 }
 
 // Machines checks that production code outside pairing sees machines only through pair's view.

@@ -24,10 +24,10 @@ var messageReaders = []string{
 	// The words of a Docker Engine.
 	"cli/proxy.go",
 	"cli/service_run_network.go",
-	"internal/docker/keptfiles/sources.go",
+	"internal/project/keptfiles/sources.go",
 	"internal/health/explain/missingpath.go",
 	"internal/health/image_pulls.go",
-	"internal/machine/exchange/gpu.go",
+	"internal/project/hostsettings/hostsettingsnode/gpu.go",
 	"internal/network/overlays/stranded.go",
 	"internal/stack/ship/tags.go",
 	"manager/dispatcher/kills.go",

@@ -14,7 +14,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
-	"skep/internal/placement"
+	"skep/internal/project/placement"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
 	"skep/manager/orchestrator"

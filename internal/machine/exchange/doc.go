@@ -1,3 +1,0 @@
-// Package exchange is the node's side of package hostsettings. It keeps no state of its own: each request finds out
-// from the engine how far an earlier one has come.
-package exchange
