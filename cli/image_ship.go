@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/stack/ship"
+	"skep/internal/images/shipped/shippedclient"
 )
 
 func newImagePushCommand(a *app) *cobra.Command {
@@ -25,11 +25,11 @@ func newImagePushCommand(a *app) *cobra.Command {
 reference by which services use it. The swarm keeps an unused image for a day.`,
 		Example: "  swarmctl image push myapp:latest\n  swarmctl image push --stack shop myapp:latest",
 		RunE: func(c *cobra.Command, args []string) error {
-			image, err := ship.Inspect(c.Context(), args[0])
+			image, err := shippedclient.Inspect(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			push := &ship.Push{Stack: stack, Name: "image", Images: []*ship.Image{image}}
+			push := &shippedclient.Push{Stack: stack, Name: "image", Images: []*shippedclient.Image{image}}
 			parsed, _ := reference.ParseAnyReference(args[0])
 			if name, named := parsed.(reference.Named); named { // an ID has no name
 				push.Name = path.Base(name.Name())
@@ -56,7 +56,7 @@ reference by which services use it. The swarm keeps an unused image for a day.`,
 }
 
 // push ships an image and shows the progress.
-func (a *app) push(ctx context.Context, push *ship.Push) (string, error) {
+func (a *app) push(ctx context.Context, push *shippedclient.Push) (string, error) {
 	const steps = 100
 	progress := newTransferReporter(a.Err, push.Name)
 	summary, shown := "the swarm has all of its layers", -1

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/stack/client"
-	"skep/internal/stack/ship"
 	"skep/internal/sys/escape"
 )
 
@@ -57,7 +57,7 @@ func (d *deployer) finishPreparation(ctx context.Context, planned *client.Planne
 	}
 	fmt.Fprintf(d.Out, "Prepared the images of %s. No service was changed.\n", planned.Name)
 	if planned.HasBuilds() {
-		fmt.Fprintf(d.Out, "The swarm keeps the built images for %.0f hours.\n", ship.PreparedFor.Hours())
+		fmt.Fprintf(d.Out, "The swarm keeps the built images for %.0f hours.\n", shippedclient.PreparedFor.Hours())
 	}
 	if plan.ComposeMustStop != "" {
 		fmt.Fprintln(d.Out, escape.Line(plan.ComposeMustStop)+".")

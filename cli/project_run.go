@@ -15,10 +15,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
 	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 )
 

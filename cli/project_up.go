@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"skep/internal/images/imagechoice"
 	"skep/internal/stack/client"
-	"skep/internal/stack/imagechoice"
 )
 
 // upFlags are the flags that up and plan share.

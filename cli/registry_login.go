@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/docker/logins"
+	"skep/internal/images/logins"
 	"skep/internal/sys/escape"
 )
 

@@ -14,7 +14,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 	"skep/internal/state"
 	"skep/internal/testing/fakeregistry"
 )

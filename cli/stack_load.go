@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
 	"skep/internal/stack/client"
-	"skep/internal/stack/imagechoice"
 )
 
 // loadFlags select the files of a stack and how they are read.

@@ -12,13 +12,13 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/backup/runs"
 	"skep/internal/engine/nodelink/nodelinkserver"
-	"skep/internal/images/imageserver"
+	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/stack/backupchoice"
 	"skep/store"
 	"skep/store/swarmds"
 )
 
-func (m *Manager) newBackups(links *nodelinkserver.Links, images *imageserver.Server) *runs.Leader {
+func (m *Manager) newBackups(links *nodelinkserver.Links, images *shippedserver.Server) *runs.Leader {
 	cache := filepath.Join(filepath.Dir(m.cfg.Dir), restic.CacheName)
 	return &runs.Leader{
 		Store: m.store, Ask: m.askAboutBackups(links), Now: m.cfg.Now, Log: m.cfg.Log, Images: images.Archive,

@@ -13,7 +13,7 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/data/claims"
 	"skep/internal/data/fencing"
-	"skep/internal/images/restoredimage"
+	"skep/internal/images/thirdparty"
 	"skep/internal/move"
 	"skep/internal/project/hostsettings"
 	"skep/internal/project/keptfiles"
@@ -151,7 +151,7 @@ func (m *Manager) serve(ctx context.Context) error {
 		if err := directstop.NoteRestore(ctx, m.store); err != nil {
 			return fmt.Errorf("mark the tasks that may have been stopped: %w", err)
 		}
-		if err := restoredimage.Record(ctx, m.store, m.cfg.Now()); err != nil {
+		if err := thirdparty.Record(ctx, m.store, m.cfg.Now()); err != nil {
 			return fmt.Errorf("record the restored images: %w", err)
 		}
 		if err := claims.SwarmForced(ctx, m.store); err != nil {

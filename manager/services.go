@@ -19,14 +19,14 @@ import (
 	"skep/internal/data/inventory"
 	"skep/internal/data/volumedefs"
 	"skep/internal/docker/enginedisk"
-	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
 	"skep/internal/engine/nodelink/nodelinkserver"
 	"skep/internal/health"
 	"skep/internal/health/insight"
 	"skep/internal/health/notify"
-	"skep/internal/images/imageserver"
+	"skep/internal/images/logins"
 	"skep/internal/images/outdated"
+	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/jobs/oneoff"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
@@ -87,7 +87,7 @@ type services struct {
 	mover      *move.Mover
 	backups    *runs.Leader
 	restorer   *restore.Restorer
-	images     *imageserver.Server
+	images     *shippedserver.Server
 }
 
 func (m *Manager) newServices(external *ca.External) services {

@@ -10,9 +10,9 @@ import (
 	"skep/internal/access/userport/guard"
 	"skep/internal/backup/runs"
 	"skep/internal/data/inventory"
-	"skep/internal/docker/logins"
-	"skep/internal/images/imageserver"
+	"skep/internal/images/logins"
 	"skep/internal/images/outdated"
+	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/project/reservednames"
 	"skep/internal/service/converge"
 	"skep/internal/service/logstream"
@@ -27,7 +27,7 @@ import (
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
 func (m *Manager) newStacks(
-	reports *inventory.Server, registries *logins.Server, images *imageserver.Server, sites leader.Sites, backups *runs.Leader,
+	reports *inventory.Server, registries *logins.Server, images *shippedserver.Server, sites leader.Sites, backups *runs.Leader,
 ) *stack.Server {
 	planner := &plan.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode, Ask: reports.Ask,

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"google.golang.org/grpc"
 
-	"skep/internal/machine/loopback"
+	"skep/internal/images/shipped/shippednode"
 	shared "skep/internal/state"
 	"skep/model"
 )
@@ -28,12 +28,12 @@ type imageServer struct {
 	http    *http.Server
 	running sync.WaitGroup
 	// certificate is nil until the server listens.
-	certificate *loopback.Certificate
+	certificate *shippednode.Certificate
 }
 
 func (p *pairer) newImageServer() *imageServer {
 	return &imageServer{pairer: p, http: &http.Server{
-		Handler: loopback.Registry(p.imageSources), ReadHeaderTimeout: time.Minute, IdleTimeout: time.Minute,
+		Handler: shippednode.Registry(p.imageSources), ReadHeaderTimeout: time.Minute, IdleTimeout: time.Minute,
 		ErrorLog: slog.NewLogLogger(p.cfg.Log.Handler(), slog.LevelDebug),
 	}}
 }
@@ -45,7 +45,7 @@ func (s *imageServer) start() error {
 	}
 	certificate, err := s.pairer.dir.imageCertificate()
 	if err != nil { // the file is missing or damaged
-		certificate, err = loopback.NewCertificate(s.pairer.conn.identity.NodeID())
+		certificate, err = shippednode.NewCertificate(s.pairer.conn.identity.NodeID())
 	}
 	if err != nil {
 		return fmt.Errorf("its swarmd cannot create a certificate: %w", err)
@@ -55,7 +55,7 @@ func (s *imageServer) start() error {
 		return listenProblem(err)
 	}
 	s.certificate = certificate
-	s.running.Go(func() { _ = s.http.Serve(loopback.WithTLS(l, certificate)) }) // it retries temporary errors, and so ends only with Close
+	s.running.Go(func() { _ = s.http.Serve(shippednode.WithTLS(l, certificate)) }) // it retries temporary errors, and so ends only with Close
 	return nil
 }
 
@@ -67,7 +67,7 @@ func (s *imageServer) stop() {
 // ensureTrust installs the certificate, and returns why the engine would still refuse to pull. An engine that does not
 // need the certificate gets it too, because an upgrade of Docker can change that at any time.
 func (s *imageServer) ensureTrust(ctx context.Context, settings *registry.ServiceConfig) error {
-	return loopback.CheckTrust(ctx, s.pairer.engine.Docker(ctx), settings, s.installCertificate())
+	return shippednode.CheckTrust(ctx, s.pairer.engine.Docker(ctx), settings, s.installCertificate())
 }
 
 // installCertificate saves the key first, so that a node that leaves knows which file to remove.
@@ -85,12 +85,12 @@ func (s *imageServer) installCertificate() error {
 	return s.certificate.Install(certsDir)
 }
 
-func (d *stateDir) imageCertificate() (*loopback.Certificate, error) {
+func (d *stateDir) imageCertificate() (*shippednode.Certificate, error) {
 	saved, err := d.read(imageKeyFile)
 	if err != nil {
 		return nil, err
 	}
-	return loopback.ParseCertificate(saved)
+	return shippednode.ParseCertificate(saved)
 }
 
 // uninstallImageCertificate takes the certificate from the engine of a node that is in no swarm any more. All
@@ -117,8 +117,8 @@ func listenProblem(err error) error {
 }
 
 // imageSources returns the managers, beginning with the local one.
-func (p *pairer) imageSources() []loopback.Dial {
-	var sources []loopback.Dial
+func (p *pairer) imageSources() []shippednode.Dial {
+	var sources []shippednode.Dial
 	if p.role.addr.Load() != nil {
 		sources = append(sources, p.socket.dial)
 	}

@@ -20,7 +20,7 @@ import (
 	"skep/internal/data/fencing/fencingnode"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/nodelink/nodelinknode"
-	"skep/internal/images/layers"
+	"skep/internal/images/shipped/layers"
 	"skep/internal/machine/worker"
 	"skep/internal/network/encryption/encryptionnode"
 	"skep/internal/network/firewall/firewallnode"

@@ -22,7 +22,7 @@ import (
 	"skep/internal/backup/withdrawals"
 	"skep/internal/data/claims"
 	"skep/internal/health/notify"
-	"skep/internal/images/restoredimage"
+	"skep/internal/images/thirdparty"
 	"skep/internal/jobs/runner"
 	"skep/internal/move"
 	"skep/internal/service/directstop"
@@ -165,7 +165,7 @@ func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options R
 	if err := options.apply(ctx, fork); err != nil {
 		return nil, fmt.Errorf("set the restored swarm apart from the original: %w", err)
 	}
-	if err := restoredimage.Record(ctx, fork, now); err != nil {
+	if err := thirdparty.Record(ctx, fork, now); err != nil {
 		return nil, fmt.Errorf("record the restored images: %w", err)
 	}
 	s, err := claims.SwarmRestored(fork.Read(), now)

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/internal/machine/loopback"
+	"skep/internal/images/shipped/shippednode"
 	"skep/internal/sys/flagname"
 	"skep/internal/sys/version"
 	"skep/model"
@@ -209,7 +209,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Generic:         generic,
 		Executor:        o.executor,
 		Engine:          socketPath(o.engine),
-		EngineCertsDir:  loopback.EngineCertsDir,
+		EngineCertsDir:  shippednode.EngineCertsDir,
 		AssumeIPVS:      os.Getenv(assumeIPVSVariable) == "1",
 		Takeover:        o.takeover,
 		DockerAPI:       socketPath(o.dockerAPI),

@@ -15,7 +15,7 @@ import (
 	"skep/internal/access/recoveryfile"
 	"skep/internal/backup/restic"
 	"skep/internal/backup/withdrawals"
-	"skep/internal/images/layers"
+	"skep/internal/images/shipped/layers"
 	"skep/internal/sys/cleantext"
 	"skep/internal/sys/escape"
 	"skep/internal/sys/vfs"

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
-	"skep/internal/docker/logins"
+	"skep/internal/images/logins"
 	"skep/internal/project/hostsettings"
 	"skep/internal/service/completion"
 	"skep/internal/state"

@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/data/mounts"
-	"skep/internal/docker/logins"
+	"skep/internal/images/logins"
 	"skep/internal/network/ingress"
 	"skep/internal/project/hostsettings"
 	"skep/internal/service/completion"

@@ -18,7 +18,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/docker/logins"
+	"skep/internal/images/logins"
 	"skep/internal/testing/inproc"
 	"skep/manager/dispatcher"
 	"skep/model"

@@ -13,7 +13,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 	"skep/internal/state"
 )
 

@@ -12,7 +12,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skep/api/skep"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 )
 
 // inspectDistribution resolves an image in its registry. Unless a stored login applies, it prefers the

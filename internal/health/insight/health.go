@@ -9,9 +9,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/logins"
 	"skep/internal/health"
 	"skep/internal/health/checkoutput"
+	"skep/internal/images/logins"
 	"skep/store"
 )
 

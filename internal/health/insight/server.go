@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/logins"
+	"skep/internal/images/logins"
 	"skep/store"
 	"skep/store/swarmds"
 )

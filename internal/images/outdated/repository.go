@@ -10,9 +10,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/logins"
-	"skep/internal/docker/registry"
 	"skep/internal/images/autoupdate"
+	"skep/internal/images/logins"
+	"skep/internal/images/registry"
 	"skep/model"
 )
 

@@ -15,7 +15,7 @@ import (
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/olderengine/olderenginenode"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/machine/keepertags"
+	"skep/internal/images/keepertags"
 	"skep/internal/machine/localdisk"
 	"skep/internal/state"
 	"skep/internal/sys/backoff"

@@ -15,7 +15,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/keepertags"
+	"skep/internal/images/keepertags"
 	"skep/model"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/data/hostfolders"
-	"skep/internal/docker/declared"
 	"skep/internal/engine/localengine"
+	"skep/internal/images/imageconfig"
 )
 
 // Inspector answers the leader's questions about the mounts of a deploy. All exported fields are required.
@@ -52,12 +52,12 @@ func (i *Inspector) InspectMounts(ctx context.Context, request *skep.NodeInspect
 			reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: i.pathsWithFiles(ctx, engine, image.ID, query.Folders)}
 			continue
 		}
-		config := declared.Config{Volumes: image.Config.Volumes, ExposedPorts: image.Config.ExposedPorts}
+		config := imageconfig.Config{Volumes: image.Config.Volumes, ExposedPorts: image.Config.ExposedPorts}
 		if check := image.Config.Healthcheck; check != nil {
 			config.Healthcheck.Test = check.Test
 			config.Healthcheck.StartInterval = check.StartInterval
 		}
-		volumes := declared.Volumes(config)
+		volumes := imageconfig.Volumes(config)
 		unmounted := slices.DeleteFunc(slices.Clone(volumes.Paths), func(p string) bool { return slices.Contains(query.Mounted, p) })
 		volumes.WithFiles = i.pathsWithFiles(ctx, engine, image.ID, unmounted)
 		reply.Images[query.Service] = volumes
@@ -114,5 +114,5 @@ func containerHasFiles(ctx context.Context, engine *client.Client, id, dir strin
 		return false, err
 	}
 	defer copied.Content.Close()
-	return declared.HasFiles(copied.Content)
+	return imageconfig.HasFiles(copied.Content)
 }

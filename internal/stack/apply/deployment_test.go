@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"

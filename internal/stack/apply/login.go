@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/internal/access/rights"
-	"skep/internal/docker/logins"
+	"skep/internal/images/logins"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/docker/oci"
+	"skep/internal/images/imagechoice"
+	"skep/internal/images/shipped"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
-	"skep/internal/stack/ship"
 	"skep/internal/state"
 )
 
@@ -21,7 +21,7 @@ type build struct {
 	users     []compose.Service
 	platforms []string
 	// kept is the image from Compose that is shipped instead of a build, or nil.
-	kept *ship.Image
+	kept *shippedclient.Image
 }
 
 // builtImage is what a service gets from a build.
@@ -118,7 +118,7 @@ func checkKeyFiles(ctx context.Context, builds []build) error {
 	for _, b := range builds {
 		recipes = append(recipes, b.Build)
 	}
-	if err := ship.CheckKeyFiles(ctx, recipes); err != nil {
+	if err := shippedclient.CheckKeyFiles(ctx, recipes); err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
 	return nil
@@ -143,7 +143,7 @@ func (s imageStep) imagesOfUsers(builds []build, references []string) map[string
 // standInFor returns the image that a plan shows for the user of a build that the swarm lacks. Unless the build has run,
 // the deployed image counts as current.
 func (s imageStep) standInFor(b build, user string) string {
-	repository := oci.Repository(s.stack.Name, b.Service)
+	repository := shipped.Repository(s.stack.Name, b.Service)
 	if deployed := imageOf(s.deployed[user]); !s.Build && strings.HasPrefix(deployed, repository+"@") {
 		return deployed
 	}

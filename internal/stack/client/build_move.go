@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
-	"skep/internal/stack/ship"
 	"skep/internal/state"
 )
 
@@ -26,7 +26,7 @@ type movingService struct {
 	compose.Service
 	container *skep.ComposeBuild
 	// image is nil if the user's Docker lacks the container's image.
-	image *ship.Image
+	image *shippedclient.Image
 }
 
 func (s imageStep) keepComposeImages(ctx context.Context, builds []build) (move, error) {
@@ -89,7 +89,7 @@ func (s imageStep) movingUsers(ctx context.Context, project imagechoice.BuildFac
 		if container == nil || s.isDeployed(user) {
 			continue
 		}
-		image, _ := ship.Inspect(ctx, container.ImageId) // this machine may have no Docker
+		image, _ := shippedclient.Inspect(ctx, container.ImageId) // this machine may have no Docker
 		moving = append(moving, movingService{Service: user, container: container, image: image})
 	}
 	return moving
@@ -114,7 +114,7 @@ func (s imageStep) keepsImages(ctx context.Context, facts imagechoice.BuildFacts
 				break // one such service decides for all
 			}
 		}
-		facts.NewerSource = ship.NewerSource(recipe, s.stack.Files, facts.NewestContainerTime())
+		facts.NewerSource = shippedclient.NewerSource(recipe, s.stack.Files, facts.NewestContainerTime())
 	}
 	choice, err := facts.Choose()
 	if err != nil {

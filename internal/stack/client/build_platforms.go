@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 	"skep/internal/project/compose"
 	"skep/internal/project/placement"
 	"skep/model"

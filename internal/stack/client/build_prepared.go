@@ -7,17 +7,17 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
 	stackobject "skep/internal/stack/object"
-	"skep/internal/stack/ship"
 )
 
 // The first deploy of a service uses the image that up --prepare has built, because a project that comes from Compose
 // is down meanwhile. Later deploys always build.
 
 // buildOrReuse returns the image of a build for one platform.
-func (r *buildRun) buildOrReuse(ctx context.Context, b build, platform string) (*ship.Image, error) {
-	preparation := ship.Preparation{Build: b.Build, Platform: platform, Data: dataPaths(r.stack.Services, r.needed, b.Context)}
+func (r *buildRun) buildOrReuse(ctx context.Context, b build, platform string) (*shippedclient.Image, error) {
+	preparation := shippedclient.Preparation{Build: b.Build, Platform: platform, Data: dataPaths(r.stack.Services, r.needed, b.Context)}
 	if !r.mayUse(preparation, b.users) {
 		return r.build(ctx, b.Build, platform)
 	}
@@ -25,7 +25,7 @@ func (r *buildRun) buildOrReuse(ctx context.Context, b build, platform string) (
 		return r.buildAndRecord(ctx, preparation)
 	}
 	image, err := preparation.Image(ctx)
-	if errors.Is(err, ship.ErrSourcesChanged) {
+	if errors.Is(err, shippedclient.ErrSourcesChanged) {
 		r.noteStalePreparation(b.Build, err)
 	}
 	if err != nil {
@@ -33,10 +33,10 @@ func (r *buildRun) buildOrReuse(ctx context.Context, b build, platform string) (
 	}
 	fmt.Fprintf(r.Progress, "Using the image of %s for %s that 'swarmctl up --prepare' has built\n", b.Service, platform)
 	r.noteIgnoredChanges(preparation)
-	return image, ship.SetComposeTags(ctx, b.Build, image) // which --prepare has left alone
+	return image, shippedclient.SetComposeTags(ctx, b.Build, image) // which --prepare has left alone
 }
 
-func (r *buildRun) buildAndRecord(ctx context.Context, preparation ship.Preparation) (*ship.Image, error) {
+func (r *buildRun) buildAndRecord(ctx context.Context, preparation shippedclient.Preparation) (*shippedclient.Image, error) {
 	fingerprint := preparation.Fingerprint(ctx)
 	image, err := r.build(ctx, preparation.Build, preparation.Platform)
 	if err != nil {
@@ -49,7 +49,7 @@ func (r *buildRun) buildAndRecord(ctx context.Context, preparation ship.Preparat
 }
 
 // mayUse reports whether the command records or reuses the preparation of a build for some services.
-func (r *buildRun) mayUse(p ship.Preparation, users []compose.Service) bool {
+func (r *buildRun) mayUse(p shippedclient.Preparation, users []compose.Service) bool {
 	mustBuild := r.asksForBuilds() || r.hasBuilt // an image just built may be the base of this one
 	if mustBuild && r.purpose != ToPrepare {
 		return false

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
-	"skep/internal/stack/ship"
 )
 
 func TestPreparedImageIsNotUsedIfItMayBeStale(t *testing.T) {
@@ -28,7 +28,7 @@ func TestPreparedImageIsNotUsedIfItMayBeStale(t *testing.T) {
 		if c.prepares {
 			r.purpose = ToPrepare
 		}
-		if got := r.mayUse(ship.Preparation{Build: c.build}, users); got != c.want {
+		if got := r.mayUse(shippedclient.Preparation{Build: c.build}, users); got != c.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
@@ -36,7 +36,7 @@ func TestPreparedImageIsNotUsedIfItMayBeStale(t *testing.T) {
 
 func TestUpBuildsIfItsFlagsAskForIt(t *testing.T) {
 	t.Parallel()
-	p := ship.Preparation{Build: &compose.Build{Context: "/app", Sources: []string{"/app"}}}
+	p := shippedclient.Preparation{Build: &compose.Build{Context: "/app", Sources: []string{"/app"}}}
 	for _, options := range []ImageOptions{{Build: true}, {NeedsRegistry: true}} {
 		if r := (&buildRun{purpose: ToDeploy, ImageOptions: options}); r.mayUse(p, nil) {
 			t.Errorf("%+v reuses the image", options)

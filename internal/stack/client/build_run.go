@@ -7,14 +7,14 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
-	"skep/internal/stack/ship"
 )
 
 // buildRun runs the builds of one command in the user's Docker.
 type buildRun struct {
 	imageStep
-	builder *ship.Builder
+	builder *shippedclient.Builder
 	// needed has the builds as the files declare them.
 	needed []build
 	// adopted has the builds that give way to an image from Compose, also where they are the base of another.
@@ -28,7 +28,7 @@ type buildRun struct {
 // buildAndShip returns the reference of each build in the swarm. It uploads only once every build has succeeded. For a
 // plan it uploads nothing, and an image that the swarm lacks gets "".
 func (s imageStep) buildAndShip(ctx context.Context, builds, needed []build) ([]string, error) {
-	builder, err := ship.NewBuilder(ctx, s.Progress)
+	builder, err := shippedclient.NewBuilder(ctx, s.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -40,13 +40,13 @@ func (s imageStep) buildAndShip(ctx context.Context, builds, needed []build) ([]
 			return nil, b.failure(err)
 		}
 	}
-	var pushes []*ship.Push
+	var pushes []*shippedclient.Push
 	for _, b := range builds {
 		images, err := run.imagesOf(ctx, b)
 		if err != nil {
 			return nil, b.failure(err)
 		}
-		pushes = append(pushes, &ship.Push{
+		pushes = append(pushes, &shippedclient.Push{
 			Client: skep.NewImagesClient(s.Retrying), Stack: s.stack.Name, Name: b.Service, Images: images, ForDeploy: s.purpose != ToPrepare,
 		})
 	}
@@ -65,7 +65,7 @@ func (b build) failure(err error) error {
 	return fmt.Errorf("%s: %w\nNothing was changed", b.users[0].Source, err)
 }
 
-func (s imageStep) uploadOrFind(ctx context.Context, push *ship.Push) (string, error) {
+func (s imageStep) uploadOrFind(ctx context.Context, push *shippedclient.Push) (string, error) {
 	if s.purpose == ToCompare {
 		return push.Find(ctx)
 	}
@@ -82,9 +82,9 @@ func (r *buildRun) adopt(ctx context.Context, b build) error {
 }
 
 // imagesOf returns an image for each platform of b.
-func (r *buildRun) imagesOf(ctx context.Context, b build) (images []*ship.Image, _ error) {
+func (r *buildRun) imagesOf(ctx context.Context, b build) (images []*shippedclient.Image, _ error) {
 	if b.kept != nil {
-		return []*ship.Image{b.kept}, nil
+		return []*shippedclient.Image{b.kept}, nil
 	}
 	for _, platform := range b.platforms {
 		image, err := r.buildOrReuse(ctx, b, platform)
@@ -96,13 +96,13 @@ func (r *buildRun) imagesOf(ctx context.Context, b build) (images []*ship.Image,
 	return images, nil
 }
 
-func (r *buildRun) build(ctx context.Context, b *compose.Build, platform string) (*ship.Image, error) {
+func (r *buildRun) build(ctx context.Context, b *compose.Build, platform string) (*shippedclient.Image, error) {
 	r.hasBuilt = true
 	return r.buildWithBases(ctx, b, platform, maps.Clone(r.adopted))
 }
 
 // buildWithBases builds an image, after those of its bases that are not in begun.
-func (r *buildRun) buildWithBases(ctx context.Context, b *compose.Build, platform string, begun map[*compose.Build]bool) (*ship.Image, error) {
+func (r *buildRun) buildWithBases(ctx context.Context, b *compose.Build, platform string, begun map[*compose.Build]bool) (*shippedclient.Image, error) {
 	begun[b] = true
 	for _, base := range b.After {
 		if begun[base] {

@@ -10,8 +10,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
-	"skep/internal/stack/ship"
 	"skep/model"
 )
 
@@ -28,7 +28,7 @@ type Client struct {
 	// Progress receives Docker's output, and a line for each build and each wait.
 	Progress io.Writer
 	// Upload runs a push, and returns the reference of its image.
-	Upload func(context.Context, *ship.Push) (string, error)
+	Upload func(context.Context, *shippedclient.Push) (string, error)
 	Report Reporter
 }
 

@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 )
 
 // transcript is a Reporter that keeps a line for each remark.

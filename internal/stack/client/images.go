@@ -6,8 +6,8 @@ import (
 	"github.com/distribution/reference"
 
 	"skep/api"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 )
 
 // Purpose says what the images are for, and so what happens to those that are built.

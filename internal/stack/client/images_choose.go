@@ -9,8 +9,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/data/claims"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 )
 
 // chosenImages has the result of package imagechoice, and what it has decided on.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 	"skep/model"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/imagechoice"
+	"skep/internal/images/imagechoice"
 )
 
 func TestWhenAnImageForArmIsEmulated(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/oci"
-	"skep/internal/stack/imagechoice"
-	"skep/internal/stack/ship"
+	"skep/internal/images/imagechoice"
+	"skep/internal/images/shipped"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/state"
 )
 
@@ -20,14 +20,14 @@ import (
 // nodeImages reads and ships each image of a node once, however many services use it.
 type nodeImages struct {
 	imageStep
-	read    map[*skep.NodeTag]*ship.Image
+	read    map[*skep.NodeTag]*shippedclient.Image
 	shipped map[*skep.NodeTag]string
 }
 
 // shipHandBuilt returns the choices with the shipped image of each hand-built tag. It keeps an unused tag only if that
 // has another image than the service.
 func (s imageStep) shipHandBuilt(ctx context.Context, choices []imagechoice.Choice) ([]imagechoice.Choice, error) {
-	images := nodeImages{imageStep: s, read: map[*skep.NodeTag]*ship.Image{}, shipped: map[*skep.NodeTag]string{}}
+	images := nodeImages{imageStep: s, read: map[*skep.NodeTag]*shippedclient.Image{}, shipped: map[*skep.NodeTag]string{}}
 	choices = slices.Clone(choices)
 	for i := range choices {
 		c := &choices[i]
@@ -74,17 +74,17 @@ func (n nodeImages) imageFor(ctx context.Context, service string, tag *skep.Node
 }
 
 // ship keeps the last part of the image's name, by which Skep recognizes a proxy.
-func (n nodeImages) ship(ctx context.Context, tag *skep.NodeTag, image *ship.Image) (string, error) {
+func (n nodeImages) ship(ctx context.Context, tag *skep.NodeTag, image *shippedclient.Image) (string, error) {
 	name, _, _ := strings.Cut(path.Base(tag.Tag), ":")
-	reference, err := n.uploadOrFind(ctx, &ship.Push{
-		Client: skep.NewImagesClient(n.Retrying), Stack: n.stack.Name, Name: name, Images: []*ship.Image{image},
+	reference, err := n.uploadOrFind(ctx, &shippedclient.Push{
+		Client: skep.NewImagesClient(n.Retrying), Stack: n.stack.Name, Name: name, Images: []*shippedclient.Image{image},
 		ForDeploy: n.purpose != ToPrepare, BuiltOn: tag.NodeId,
 	})
 	if err != nil {
 		return "", err
 	}
 	if reference == "" {
-		return oci.Repository(n.stack.Name, name) + state.UnbuiltTag, nil
+		return shipped.Repository(n.stack.Name, name) + state.UnbuiltTag, nil
 	}
 	return reference, nil
 }
@@ -102,9 +102,9 @@ func (n nodeImages) isDeployedAs(ctx context.Context, service string, tag *skep.
 	return n.wasShippedAs(ctx, image, deployed)
 }
 
-func (n nodeImages) image(ctx context.Context, tag *skep.NodeTag) (_ *ship.Image, err error) {
+func (n nodeImages) image(ctx context.Context, tag *skep.NodeTag) (_ *shippedclient.Image, err error) {
 	if n.read[tag] == nil {
-		n.read[tag], err = ship.OnNode(ctx, skep.NewNodeImagesClient(n.Conn), tag)
+		n.read[tag], err = shippedclient.OnNode(ctx, skep.NewNodeImagesClient(n.Conn), tag)
 	}
 	return n.read[tag], err
 }

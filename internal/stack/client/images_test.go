@@ -22,8 +22,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 	"skep/model"
 )

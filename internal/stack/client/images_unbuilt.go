@@ -13,9 +13,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
-	"skep/internal/stack/ship"
 	"skep/internal/state"
 )
 
@@ -63,7 +63,7 @@ func (s imageStep) checkLocalBuilds(ctx context.Context, services []compose.Serv
 	var stale []error
 	for _, unconfirmed := range facts.UnconfirmedBuilds() {
 		name, tag := unconfirmed.Spec.Annotations.Name, imageOf(unconfirmed.Spec)
-		local, _ := ship.Inspect(ctx, tag)
+		local, _ := shippedclient.Inspect(ctx, tag)
 		if local == nil { // this machine may have no Docker
 			continue
 		}
@@ -84,7 +84,7 @@ func (s imageStep) checkLocalBuilds(ctx context.Context, services []compose.Serv
 }
 
 // runs reports whether a deployed service runs a local image.
-func (s imageStep) runs(ctx context.Context, service string, local *ship.Image) (bool, error) {
+func (s imageStep) runs(ctx context.Context, service string, local *shippedclient.Image) (bool, error) {
 	deployed := imageOf(s.deployed[service])
 	if state.IsShipped(deployed) {
 		return s.wasShippedAs(ctx, local, deployed)
@@ -96,14 +96,14 @@ func (s imageStep) runs(ctx context.Context, service string, local *ship.Image) 
 }
 
 // wasShippedAs reports whether the swarm has a local image under the reference shipped.
-func (s imageStep) wasShippedAs(ctx context.Context, local *ship.Image, shipped string) (bool, error) {
-	push := ship.Push{Client: skep.NewImagesClient(s.Conn), Stack: s.stack.Name, Name: path.Base(shipped), Images: []*ship.Image{local}}
+func (s imageStep) wasShippedAs(ctx context.Context, local *shippedclient.Image, shipped string) (bool, error) {
+	push := shippedclient.Push{Client: skep.NewImagesClient(s.Conn), Stack: s.stack.Name, Name: path.Base(shipped), Images: []*shippedclient.Image{local}}
 	found, err := push.Find(ctx)
 	return found == shipped, err
 }
 
 // containersRun reports whether every running container of a service has a local image.
-func (s imageStep) containersRun(ctx context.Context, service string, local *ship.Image) (bool, error) {
+func (s imageStep) containersRun(ctx context.Context, service string, local *shippedclient.Image) (bool, error) {
 	services, err := s.services(ctx, s.stack.Name)
 	if err != nil {
 		return false, err
@@ -121,7 +121,7 @@ func (s imageStep) containersRun(ctx context.Context, service string, local *shi
 			continue
 		}
 		// A container that this Docker lacks runs on another machine, which the local image has not reached.
-		id, _ := ship.Docker(ctx, "container", "inspect", "--format", "{{.Image}}", "--", t.GetStatus().GetContainer().GetContainerId())
+		id, _ := shippedclient.Docker(ctx, "container", "inspect", "--format", "{{.Image}}", "--", t.GetStatus().GetContainer().GetContainerId())
 		if id != local.ID {
 			return false, nil
 		}

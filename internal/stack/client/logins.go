@@ -11,7 +11,7 @@ import (
 	registrytypes "github.com/moby/moby/api/types/registry"
 
 	"skep/api"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 	"skep/internal/project/compose"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/registry"
+	"skep/internal/images/registry"
 	"skep/internal/service/converge"
 	"skep/internal/service/describe"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/checkout"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 	"skep/store"
 )
 

@@ -8,10 +8,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/status"
+	"skep/internal/images/imagechoice"
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/project/compose"
 	"skep/internal/service/describe"
-	"skep/internal/stack/imagechoice"
-	"skep/internal/stack/ship"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -58,7 +58,7 @@ func (s imageStep) noteStalePreparation(b *compose.Build, err error) {
 	s.Report.Note(fmt.Sprintf("the prepared image of %s is not used, because %v", b.Service, err))
 }
 
-func (s imageStep) noteIgnoredChanges(p ship.Preparation) {
+func (s imageStep) noteIgnoredChanges(p shippedclient.Preparation) {
 	if ignored := p.Ignored(); len(ignored) > 0 {
 		s.Report.Note(fmt.Sprintf("the image of %s lacks any change made to %s since then; 'swarmctl up --build' includes those",
 			p.Build.Service, strings.Join(ignored, ", ")))

@@ -10,8 +10,8 @@ import (
 	"github.com/distribution/reference"
 
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/imagechoice"
 	"skep/internal/state"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/imagechoice"
+	"skep/internal/images/imagechoice"
 	"skep/internal/stack/object"
 	"skep/store"
 	"skep/store/revision"

@@ -14,7 +14,7 @@ import (
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
-	"skep/internal/docker/declared"
+	"skep/internal/images/imageconfig"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -90,7 +90,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		}
 		if facts.Image != nil {
 			withFiles := seededFolders(answers, doubtQueryOf(s, service))
-			facts.Image.WithFiles = declared.Paths(append(facts.Image.WithFiles, withFiles...))
+			facts.Image.WithFiles = imageconfig.Paths(append(facts.Image.WithFiles, withFiles...))
 		}
 		slots <- struct{}{}
 		readers.Go(func() {
@@ -223,7 +223,7 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 		image := a.GetImages()[service.GetSpec().GetAnnotations().GetName()]
 		sameImage := hasDigest || model.MeetsConstraints(a.node, task.GetPlacement())
 		if facts.Image == nil && image != nil && sameImage {
-			facts.Image = &skep.ImageVolumes{Paths: declared.Paths(image.Paths), WithFiles: declared.Paths(image.WithFiles)}
+			facts.Image = &skep.ImageVolumes{Paths: imageconfig.Paths(image.Paths), WithFiles: imageconfig.Paths(image.WithFiles)}
 			facts.Image.LacksStartInterval = image.LacksStartInterval
 			facts.Image.ServesNothing = image.ServesNothing
 		}

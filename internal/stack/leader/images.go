@@ -2,9 +2,9 @@ package leader
 
 import (
 	"skep/api/skep"
+	"skep/internal/images/imagechoice"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/imagechoice"
 )
 
 // resolveKeptImages fills in the image of each service that the request marks as keeping its image. The service gets the image

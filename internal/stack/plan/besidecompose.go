@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/imagechoice"
+	"skep/internal/images/imagechoice"
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/sys/escape"

@@ -19,7 +19,7 @@ var messageReaders = []string{
 	"cli/connect_release.go",
 	"cli/exit.go",
 	"internal/backup/runs/configure.go",
-	"internal/machine/loopback/trust.go",
+	"internal/images/shipped/shippednode/trust.go",
 	"internal/machine/mover/move.go",
 	// The words of a Docker Engine.
 	"cli/proxy.go",
@@ -29,7 +29,7 @@ var messageReaders = []string{
 	"internal/health/image_pulls.go",
 	"internal/project/hostsettings/hostsettingsnode/gpu.go",
 	"internal/network/overlays/stranded.go",
-	"internal/stack/ship/tags.go",
+	"internal/images/shipped/shippedclient/tags.go",
 	"manager/dispatcher/kills.go",
 	"manager/scheduler/hostport.go",
 }

@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/oci"
-	"skep/internal/images/layers"
+	"skep/internal/images/shipped"
+	"skep/internal/images/shipped/layers"
 	"skep/internal/testing/testcluster"
 )
 
@@ -24,13 +24,13 @@ func TestShippedImagesSurviveCollectionAndTheLeader(t *testing.T) {
 		upload := func(content, sent string, gzip bool) error {
 			stream, err := images.UploadLayer(ctx)
 			if err == nil {
-				_ = stream.Send(&skep.UploadLayerRequest{Digest: oci.Digest([]byte(content)), Data: []byte(sent), Gzip: gzip})
+				_ = stream.Send(&skep.UploadLayerRequest{Digest: shipped.Digest([]byte(content)), Data: []byte(sent), Gzip: gzip})
 				_, err = stream.CloseAndRecv()
 			}
 			return err
 		}
 		commit := func(content string) *skep.CommitImageResponse {
-			config := fmt.Appendf(nil, `{"os":"linux","architecture":"amd64","rootfs":{"diff_ids":[%q]}}`, oci.Digest([]byte(content)))
+			config := fmt.Appendf(nil, `{"os":"linux","architecture":"amd64","rootfs":{"diff_ids":[%q]}}`, shipped.Digest([]byte(content)))
 			r, err := images.CommitImage(ctx, &skep.CommitImageRequest{Name: "web", Configs: [][]byte{config}})
 			if err != nil {
 				t.Fatal(err)
@@ -53,7 +53,7 @@ func TestShippedImagesSurviveCollectionAndTheLeader(t *testing.T) {
 		if upload("layer", "layer", true) == nil || len(commit("layer").Missing) != 1 {
 			t.Error("a refused upload was kept")
 		}
-		if err := create(oci.Repository("", "web") + "@" + oci.Digest(nil)); err == nil {
+		if err := create(shipped.Repository("", "web") + "@" + shipped.Digest(nil)); err == nil {
 			t.Error("a service names an image that the swarm lacks")
 		}
 

@@ -22,8 +22,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/access/userport/guard"
-	"skep/internal/docker/registry"
 	"skep/internal/engine/nodelink"
+	"skep/internal/images/registry"
 	"skep/internal/testing/testcluster"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/oci"
+	"skep/internal/images/shipped"
 	"skep/internal/state"
 	"skep/store"
 	"skep/store/collection"
@@ -25,7 +25,7 @@ func foreignImage(c *rights.Caller, s *store.Snapshot, name string) bool {
 	}
 	return slices.ContainsFunc(collection.ShippedImages().All(s), func(image *skep.ShippedImage) bool {
 		return !c.Deploys(image.Stack) && slices.ContainsFunc(image.Documents, func(d *skep.ShippedImage_Document) bool {
-			return strings.HasPrefix(oci.Digest(d.Content), "sha256:"+id)
+			return strings.HasPrefix(shipped.Digest(d.Content), "sha256:"+id)
 		})
 	})
 }

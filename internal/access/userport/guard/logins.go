@@ -9,8 +9,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/logins"
-	"skep/internal/docker/registry"
+	"skep/internal/images/logins"
+	"skep/internal/images/registry"
 	"skep/internal/state"
 	"skep/store"
 )

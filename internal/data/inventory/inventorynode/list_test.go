@@ -22,8 +22,8 @@ import (
 	"skep/internal/data/inventory/imagehistory"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
+	"skep/internal/images/keepertags"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/keepertags"
 	"skep/internal/machine/localdisk"
 	"skep/internal/testing/fakeengine"
 )

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/imagechoice"
+	"skep/internal/images/imagechoice"
 	"skep/internal/state"
 	"skep/store"
 )
