@@ -14,8 +14,8 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/access/featuregate"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/sys/escape"
-	"skep/internal/sys/hostsetup"
 	"skep/internal/sys/version"
 	"skep/model"
 )

@@ -15,8 +15,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/remote"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/sys/escape"
-	"skep/internal/sys/hostsetup"
 	"skep/model"
 )
 

@@ -7,9 +7,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
-	"skep/internal/sys/hostsetup"
 	"skep/internal/sys/version"
 )
 

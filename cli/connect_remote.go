@@ -22,8 +22,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/remote"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/sys/escape"
-	"skep/internal/sys/hostsetup"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 
 	"skep/api"
 	"skep/internal/access/remote"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/observe/problem"
 	"skep/internal/sys/escape"
-	"skep/internal/sys/hostsetup"
 )
 
 // setupHelp is the part of the help that 'cluster init' and 'node add' share.

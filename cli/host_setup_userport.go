@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"skep/internal/sys/hostsetup"
+	"skep/internal/machine/hostsetup"
 )
 
 // openUserPort restarts a manager that was set up without its user port. That may break the connection to the swarm,

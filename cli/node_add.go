@@ -14,10 +14,10 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/network/netfault"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
-	"skep/internal/sys/hostsetup"
 	"skep/model"
 )
 

@@ -5,11 +5,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/pairserver"
+	"skep/internal/machine/pairing/pairingserver"
 )
 
 func (m *Manager) awaitPairing(ctx context.Context) error {
-	return pairserver.Await(ctx, m.store, m.cfg.Now)
+	return pairingserver.Await(ctx, m.store, m.cfg.Now)
 }
 
 // pairedControl delays the lookup of a machine whose swarmd and engine are still two nodes with one name.

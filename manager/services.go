@@ -18,8 +18,6 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/data/inventory"
 	"skep/internal/data/volumedefs"
-	"skep/internal/docker/enginedisk"
-	"skep/internal/docker/pairserver"
 	"skep/internal/engine/nodelink/nodelinkserver"
 	"skep/internal/health"
 	"skep/internal/health/insight"
@@ -29,6 +27,9 @@ import (
 	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/jobs/oneoff"
 	"skep/internal/jobs/runner"
+	"skep/internal/machine/diskspace"
+	"skep/internal/machine/drainsilence"
+	"skep/internal/machine/pairing/pairingserver"
 	"skep/internal/move"
 	"skep/internal/network/firewall/firewallserver"
 	"skep/internal/network/netcheck"
@@ -39,7 +40,6 @@ import (
 	"skep/internal/stack/ownvolumes"
 	"skep/internal/stack/plan"
 	"skep/internal/takeover"
-	"skep/internal/workload/silence"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
 	"skep/manager/caserver"
@@ -78,7 +78,7 @@ type services struct {
 	logins     *logins.Server
 	notify     *notify.Server
 	links      *nodelinkserver.Links
-	disks      *enginedisk.Server
+	disks      *diskspace.Server
 	network    *netcheck.Server
 	sites      *sitecheck.Server
 	hosts      *firewallserver.Server
@@ -107,7 +107,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		Health: func(ctx context.Context) *skep.ClusterHealthResponse { return m.services.insight.PeriodicHealth(ctx) },
 	})
 	links := nodelinkserver.NewLinks(m.cfg.Identity.NodeID(), m.cfg.Addr, m.Leadership())
-	disks := &enginedisk.Server{
+	disks := &diskspace.Server{
 		Store: m.store, ClusterID: cluster, Ask: links.Ask, Audit: m.audit.Session, Log: m.cfg.Log,
 	}
 	network := netcheck.New(netcheck.Config{
@@ -270,7 +270,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterOneOffServer(r, oneOffs)
 	skep.RegisterHeldJobsServer(r, oneoff.HeldJobs{Server: oneOffs})
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
-	skep.RegisterPairingServer(r, &pairserver.Server{
+	skep.RegisterPairingServer(r, &pairingserver.Server{
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
 		Members: group{m}.Members,
 		RemoveNode: func(ctx context.Context, id string) error {
@@ -278,7 +278,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 			return err
 		},
 	})
-	skep.RegisterEngineStopsServer(r, &pairserver.EngineStops{Store: m.store})
+	skep.RegisterEngineStopsServer(r, &pairingserver.EngineStops{Store: m.store})
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterUsersServer(r, &users.Server{Store: m.store, NewID: newID})
 	skep.RegisterUserCertificatesServer(r, &users.Uses{Store: m.store})
@@ -297,7 +297,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 // loops returns the control loops in the order that a task passes through them.
 func (m *Manager) loops() []loop.Any {
 	return []loop.Any{
-		pairserver.Loop(),
+		pairingserver.Loop(),
 		orchestrator.Loop(),
 		runner.Loop(),
 		allocator.Loop(),
@@ -309,7 +309,7 @@ func (m *Manager) loops() []loop.Any {
 		reaper.Loop(),
 		reaper.RemovedNodes(),
 		oneoff.Loop(),
-		silence.Loop(),
+		drainsilence.Loop(),
 		rotator.Roles{Raft: group{m}, Log: m.cfg.Log}.Loop(),
 		rotator.Keys{ClusterID: m.cfg.Identity.ClusterID()}.Loop(),
 		assignments.Orphans(m.cfg.Identity.NodeID()),

@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/sys/hostsetup"
+	"skep/internal/machine/hostsetup"
 )
 
 // Values of Config.Executor.

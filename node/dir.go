@@ -16,8 +16,8 @@ import (
 	"skep/internal/data/hostfolders"
 	"skep/internal/data/inventory/composehistory"
 	"skep/internal/data/inventory/imagehistory"
-	"skep/internal/machine/enginelink"
-	"skep/internal/machine/localdisk"
+	"skep/internal/machine/diskspace/diskspacenode"
+	"skep/internal/machine/pairing/pairingnode"
 	"skep/internal/sys/version"
 	"skep/internal/sys/vfs"
 )
@@ -50,7 +50,7 @@ type state struct {
 	// EngineAddressedStart is the last start of the engine after which this machine has had the engine's addresses.
 	EngineAddressedStart time.Time `json:"engine_addressed_start,omitzero"`
 	// EngineRepair is what the engine's other containers still need after it has left the swarm.
-	EngineRepair enginelink.PendingRepair `json:"engine_repair,omitzero"`
+	EngineRepair pairingnode.PendingRepair `json:"engine_repair,omitzero"`
 	// GuessedAddr is the address of the default route that the manager last advertised, if any.
 	GuessedAddr netip.Addr `json:"guessed_addr,omitzero"`
 	// AdvertisedInterface is the interface that --advertise-addr named in the last session, if any.
@@ -58,7 +58,7 @@ type state struct {
 	// AdvertisedIPv4 is set if the address of that interface was one of IPv4.
 	AdvertisedIPv4 bool `json:"advertised_ipv4,omitempty"`
 	// TaskImages lists the engine's images that a prune may remove.
-	TaskImages localdisk.TaskImages `json:"task_images,omitempty"`
+	TaskImages diskspacenode.TaskImages `json:"task_images,omitempty"`
 	// ComposeFolders lists where the engine's Compose projects have had their data.
 	ComposeFolders []composehistory.Folder `json:"compose_folders,omitempty"`
 	// SmallComposeVolumes lists their anonymous volumes with little or no data.

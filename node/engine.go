@@ -16,8 +16,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/engine/localengine"
-	"skep/internal/machine/enginelink"
 	"skep/internal/machine/enginestop"
+	"skep/internal/machine/pairing/pairingnode"
 	"skep/internal/network/firewall/firewallnode"
 	"skep/internal/network/loopback"
 	"skep/internal/network/overlays"
@@ -39,7 +39,7 @@ type pairer struct {
 	conn       *connector
 	engine     *localengine.Engine // nil without Config.Engine
 	parts      *engineParts        // likewise
-	repair     *enginelink.Repair  // likewise
+	repair     *pairingnode.Repair // likewise
 	dockerAPI  *dockerSocket       // nil without Config.DockerAPI
 	readSocket *dockerSocket
 	paused     func() bool
@@ -63,7 +63,7 @@ func (n *node) newPairer(engineID string) *pairer {
 	p.record.Store(&pair.Record{Engine: engineID})
 	p.network = n.newKeeper(p)
 	if n.engine != nil {
-		p.repair = &enginelink.Repair{Engine: n.engine, Edit: n.dir.editEngineRepair, Log: n.cfg.Log}
+		p.repair = &pairingnode.Repair{Engine: n.engine, Edit: n.dir.editEngineRepair, Log: n.cfg.Log}
 	}
 	return p
 }
@@ -128,7 +128,7 @@ func (p *pairer) maintain(ctx context.Context) {
 		}
 		return
 	}
-	link := enginelink.Link{Engine: p.engine, Node: linkedNode{p}, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
+	link := pairingnode.Link{Engine: p.engine, Node: linkedNode{p}, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
 	if token, err := p.cfg.joinToken(); err == nil { // the leader asks for a token if it needs one
 		link.JoinToken = token.Reveal()
 	}
@@ -181,7 +181,7 @@ func (p *pairer) stopEngineTasks(ctx context.Context, nodeID string) error {
 	return enginestop.BeforeLeave(ctx, p.engine.Docker(ctx), nodeID, p.cfg.Log)
 }
 
-// linkedNode implements enginelink.Node and firewallnode.Node.
+// linkedNode implements pairingnode.Node and firewallnode.Node.
 type linkedNode struct{ *pairer }
 
 // DialManager prefers the local manager. An engine that joins through it advertises the
@@ -259,7 +259,7 @@ func (p linkedNode) SetJoinedDrained(drained bool) error {
 	})
 }
 
-// editEngineRepair implements enginelink.Repair.Edit.
-func (d *stateDir) editEngineRepair(edit func(*enginelink.PendingRepair) bool) error {
+// editEngineRepair implements pairingnode.Repair.Edit.
+func (d *stateDir) editEngineRepair(edit func(*pairingnode.PendingRepair) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.EngineRepair) })
 }

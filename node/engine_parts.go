@@ -12,9 +12,9 @@ import (
 	"skep/internal/engine/taskcontainer"
 	"skep/internal/engine/taskfiles"
 	"skep/internal/images/keepertags"
+	"skep/internal/machine/diskspace/diskspacenode"
 	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/localdisk"
 	"skep/internal/machine/mountinspect"
 	"skep/internal/machine/mover"
 	"skep/internal/network/loopback/loopbacknode"
@@ -25,7 +25,7 @@ type engineParts struct {
 	tasks     *taskcontainer.Finder
 	folders   *hostfolders.Keeper
 	images    *imagehistory.Recorder
-	disk      *localdisk.Disk
+	disk      *diskspacenode.Disk
 	tags      *keepertags.Tagger
 	reporter  *inventorynode.Reporter
 	inspector *mountinspect.Inspector
@@ -43,7 +43,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 		Engine: engine, EditFolders: dir.editComposeFolders, EditSmallVolumes: dir.editSmallComposeVolumes,
 		EditNames: dir.editComposeNames, EditPredecessors: dir.editComposePredecessors, Log: log,
 	}
-	disk := &localdisk.Disk{Engine: engine, Listings: listings, EditImages: dir.editTaskImages, Log: log}
+	disk := &diskspacenode.Disk{Engine: engine, Listings: listings, EditImages: dir.editTaskImages, Log: log}
 	tags := &keepertags.Tagger{Engine: engine, Log: log}
 	return &engineParts{
 		folders: folders, images: images, disk: disk, tags: tags,
@@ -65,7 +65,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 
 // responderDisk implements nodelinknode.Disk.
 type responderDisk struct {
-	*localdisk.Disk
+	*diskspacenode.Disk
 	*keepertags.Tagger
 	*inventorynode.Reporter
 	*mountinspect.Inspector
@@ -77,11 +77,11 @@ func (p *engineParts) responderDisk() responderDisk {
 	return responderDisk{p.disk, p.tags, p.reporter, p.inspector, p.folders, p.carrier}
 }
 
-// editTaskImages implements localdisk.Disk.EditImages.
-func (d *stateDir) editTaskImages(edit func(localdisk.TaskImages) bool) error {
+// editTaskImages implements diskspacenode.Disk.EditImages.
+func (d *stateDir) editTaskImages(edit func(diskspacenode.TaskImages) bool) error {
 	return d.edit(func(s *state) bool {
 		if s.TaskImages == nil {
-			s.TaskImages = localdisk.TaskImages{}
+			s.TaskImages = diskspacenode.TaskImages{}
 		}
 		return edit(s.TaskImages)
 	})

@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/machine/enginelink"
+	"skep/internal/machine/pairing/pairingnode"
 )
 
 // checkEngine rejects an engine that is unreachable, in another swarm or unable to join one.
@@ -21,7 +21,7 @@ func (n *node) checkEngine(ctx context.Context, root *ca.Root) error {
 	if n.engine == nil || n.cfg.Takeover {
 		return nil
 	}
-	m, err := enginelink.QueryMembership(ctx, n.engine)
+	m, err := pairingnode.QueryMembership(ctx, n.engine)
 	if err != nil {
 		return err
 	}

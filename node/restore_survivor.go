@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/backup"
-	"skep/internal/machine/enginelink"
+	"skep/internal/machine/pairing/pairingnode"
 )
 
 // survivor is the worker whose state directory a restore turns into that of the manager.
@@ -48,7 +48,7 @@ func (s *survivor) check(ctx context.Context, machine Machine, b *backup.Backup,
 	}
 	managers := append([]string{b.Addr}, s.state.Managers...)
 	slices.Sort(managers)
-	if addr := enginelink.AnsweringManager(ctx, machine.dialTCP, s.clusterID, slices.Compact(managers)); addr != "" {
+	if addr := pairingnode.AnsweringManager(ctx, machine.dialTCP, s.clusterID, slices.Compact(managers)); addr != "" {
 		return fmt.Errorf("a manager of this swarm still answers at %s, and a restore would create a second swarm: "+
 			"keep using that manager, or first run 'systemctl disable --now swarmd.socket swarmd' on it", addr)
 	}
@@ -68,12 +68,12 @@ func (s *survivor) machineRecords() state {
 }
 
 // restoredManager returns nil unless this node has yet to be paired after its restore.
-func (p *pairer) restoredManager() *enginelink.RestoredManager {
+func (p *pairer) restoredManager() *pairingnode.RestoredManager {
 	unpaired, _ := p.dir.has(unpairedFile)
 	if !unpaired || p.conn.identity.Role() != api.NodeRole_MANAGER { // a worker may have the file from an interrupted restore
 		return nil
 	}
-	return &enginelink.RestoredManager{
+	return &pairingnode.RestoredManager{
 		Identity: p.conn.identity, Dial: p.conn.machine.dialTCP, IssueForEngine: p.issueForEngine,
 		Paired: func() error { return p.dir.remove(unpairedFile) },
 	}

@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/machine/enginelink"
+	"skep/internal/machine/pairing/pairingnode"
 	"skep/internal/project/reservednames"
 	"skep/internal/project/reservednames/reservednamesnode"
 	"skep/internal/takeover"
@@ -135,7 +135,7 @@ func (n *node) awaitRevert(ctx context.Context) error {
 		if working || !n.dismissed(ctx) {
 			continue
 		}
-		if err := enginelink.ForgetLocalAddr(ctx, n.engine); err != nil {
+		if err := pairingnode.ForgetLocalAddr(ctx, n.engine); err != nil {
 			n.cfg.Log.WarnContext(ctx, "the Docker Engine keeps its address even if the machine gets another", slog.Any("error", err))
 		}
 		return errReverted

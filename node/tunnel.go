@@ -17,7 +17,7 @@ import (
 	"skep/internal/engine/nodelink"
 	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/engine/taskfiles"
-	"skep/internal/machine/enginelink"
+	"skep/internal/machine/pairing/pairingnode"
 	"skep/internal/network/netcheck/netchecknode"
 	"skep/internal/project/hostsettings/hostsettingsnode"
 	"skep/internal/project/keptfiles/keptfilesnode"
@@ -72,7 +72,7 @@ func (n *node) newResponder() *nodelinknode.Responder {
 
 // probeNetwork is the [nodelinknode.Prober] of a node with an engine.
 func (n *node) probeNetwork(ctx context.Context, first *skep.NodeProbe, next <-chan *skep.NodeProbe, reply func(*skep.NodeProbed) error) error {
-	return netchecknode.Serve(ctx, enginelink.Gossip{Engine: n.engine}, first, next, reply)
+	return netchecknode.Serve(ctx, pairingnode.Gossip{Engine: n.engine}, first, next, reply)
 }
 
 // hostFilesDir returns where the tasks with host settings have their secrets and configs. Its name belongs to the

@@ -20,7 +20,7 @@ import (
 
 	"skep/api"
 	"skep/client"
-	"skep/internal/sys/hostsetup"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/testing/script"
 	"skep/internal/testing/testhost"
 	"skep/node"

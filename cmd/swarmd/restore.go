@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 
 	"skep/internal/access/recoveryfile"
+	"skep/internal/machine/hostsetup"
 	"skep/internal/sys/cleantext"
 	"skep/internal/sys/escape"
-	"skep/internal/sys/hostsetup"
 	"skep/node"
 )
 

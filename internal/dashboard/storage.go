@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/data/claims"
-	"skep/internal/docker/enginedisk"
+	"skep/internal/machine/diskspace"
 	"skep/store"
 )
 
@@ -38,7 +38,7 @@ func (s *Server) disks(r request, nodeID string) []diskMeter {
 func meterOf(label string, d *skep.EngineDisk, failure string) diskMeter {
 	meter := diskMeter{Label: label, Note: redactor{}.message(failure)}
 	if d.Path != "" {
-		meter.Path, meter.Text = clip(d.Path, maxLabelLen), enginedisk.Text(d)
+		meter.Path, meter.Text = clip(d.Path, maxLabelLen), diskspace.Text(d)
 		meter.Percent, meter.Low = d.UsedPercent, d.Low
 	}
 	return meter

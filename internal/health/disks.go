@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/docker/enginedisk"
+	"skep/internal/machine/diskspace"
 	"skep/internal/observe/problem"
 	"skep/internal/sys/escape"
 )
@@ -22,9 +22,9 @@ func (h *check) checkEngineDisks() {
 		name := d.GetHostname()
 		var low []string
 		failure, full := "", false
-		for _, disk := range enginedisk.All(d) {
+		for _, disk := range diskspace.All(d) {
 			if disk.GetLow() {
-				low = append(low, disk.GetPath()+" is "+enginedisk.Text(disk))
+				low = append(low, disk.GetPath()+" is "+diskspace.Text(disk))
 				full = full || disk.GetUsedPercent() >= fullPercent
 			}
 			failure = cmp.Or(failure, disk.GetError())
@@ -66,7 +66,7 @@ func (h *check) checkEngineDisks() {
 // checkInodes reports an engine with a disk that has room, but can take few more files. Some file systems derive their
 // inodes from their free space, so a disk that is low on both is only reported as low on space.
 func (h *check) checkInodes(engine *skep.EngineDisk) {
-	for _, d := range enginedisk.All(engine) {
+	for _, d := range diskspace.All(engine) {
 		if !d.GetLowInodes() || d.GetLow() {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/enginedisk"
 	"skep/internal/health/notify"
+	"skep/internal/machine/diskspace"
 	"skep/internal/state/pair"
 	"skep/internal/testing/memnet"
 	"skep/store"
@@ -63,7 +63,7 @@ func TestImageDiskCountsAsItsNodesDisk(t *testing.T) {
 // leadWithDisk runs a new leader for five minutes. Its paired node reports disk, or fails to if that is nil.
 func leadWithDisk(t *testing.T, cfg notify.Config, disk *skep.EngineDisk) {
 	t.Helper()
-	disks := &enginedisk.Server{Store: cfg.Store}
+	disks := &diskspace.Server{Store: cfg.Store}
 	disks.Ask = func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error) {
 		if disk == nil {
 			return nil, errors.New("its swarmd is down")

@@ -6,9 +6,9 @@ import (
 
 	"skep/api"
 	"skep/internal/data/claims"
+	"skep/internal/machine/drainsilence"
 	"skep/internal/project/placement"
 	"skep/internal/state"
-	"skep/internal/workload/silence"
 )
 
 // drainedCause starts the cause of a problem that follows from a drain. No problem has such an ID, so receivers
@@ -20,7 +20,7 @@ func (h *check) isSilenced(n *api.Node) bool {
 	if h.Snapshot == nil {
 		return isDrained(n)
 	}
-	return silence.Covers(h.Snapshot, n, h.Now)
+	return drainsilence.Covers(h.Snapshot, n, h.Now)
 }
 
 // explainDrains names the drain in the problems of the services that wait for a drained node. Once its silence is

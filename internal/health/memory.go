@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/explain"
-	"skep/internal/health/hostmemory"
+	"skep/internal/machine/hostmemory"
 	"skep/internal/observe/problem"
 	"skep/internal/service/describe"
 	"skep/internal/state"

@@ -13,9 +13,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/data/claims"
-	"skep/internal/docker/pairserver"
 	"skep/internal/images/autoupdate"
 	"skep/internal/images/imagechoice"
+	"skep/internal/machine/pairing/pairingserver"
 	"skep/internal/project/placement"
 	"skep/internal/stack/history"
 	"skep/internal/stack/plan"
@@ -50,7 +50,7 @@ func (h imageHistory) GetImageHistory(ctx context.Context, r *skep.GetImageHisto
 	if len(r.Tags) > maxTags {
 		return nil, model.Errorf(model.Invalid, "the request has %d tags, and the limit is %d: deploy fewer services at a time", len(r.Tags), maxTags)
 	}
-	if err := pairserver.Await(ctx, h.planner.Store, h.planner.Now); err != nil {
+	if err := pairingserver.Await(ctx, h.planner.Store, h.planner.Now); err != nil {
 		return nil, err
 	}
 	tags, sources := slices.DeleteFunc(slices.Clone(r.Tags), state.IsShipped), r.Sources

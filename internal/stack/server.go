@@ -8,8 +8,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/docker/pairserver"
 	"skep/internal/images/imagechoice"
+	"skep/internal/machine/pairing/pairingserver"
 	"skep/internal/network/ipvs"
 	"skep/internal/project/hostsettings"
 	"skep/internal/project/placement"
@@ -51,7 +51,7 @@ func (s *Server) LocalNetworks() skep.LocalNetworksServer {
 	return &hostsettings.NetworkServer{
 		Store: s.Planner.Store, Ask: s.Ask, WithReports: s.Planner.WithReports, ReleaseNames: s.Names.Release,
 		ForStack:     placement.ForStack(s.Planner.Store),
-		AwaitPairing: func(ctx context.Context) error { return pairserver.Await(ctx, s.Planner.Store, s.Planner.Now) },
+		AwaitPairing: func(ctx context.Context) error { return pairingserver.Await(ctx, s.Planner.Store, s.Planner.Now) },
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	}
 	mayLackIPVS := len(ipvs.Lacking(s.Planner.Store.Read())) > 0 // an engine counts as having it until it is paired
 	if mayLackIPVS || slices.ContainsFunc(r.Services, needsPair) {
-		if err := pairserver.Await(ctx, s.Planner.Store, s.Planner.Now); err != nil {
+		if err := pairingserver.Await(ctx, s.Planner.Store, s.Planner.Now); err != nil {
 			return nil, err
 		}
 	}

@@ -12,9 +12,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/machine/drainsilence"
 	"skep/internal/service/stopdelay"
 	"skep/internal/state"
-	"skep/internal/workload/silence"
 	"skep/manager/orchestrator"
 	"skep/manager/scheduler"
 	"skep/model"
@@ -47,7 +47,7 @@ func (m *maintenance) Drain(ctx context.Context, r *skep.DrainRequest) (*skep.Dr
 			return err
 		}
 		if r.GetSilence() != nil {
-			if response.SilentUntil, err = silence.Set(tx, machine.Engine, r.Silence); err != nil {
+			if response.SilentUntil, err = drainsilence.Set(tx, machine.Engine, r.Silence); err != nil {
 				return err
 			}
 		}

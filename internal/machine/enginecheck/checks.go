@@ -16,8 +16,8 @@ import (
 	"skep/api"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/machine/enginelink"
 	"skep/internal/machine/enginestop"
+	"skep/internal/machine/pairing/pairingnode"
 )
 
 type examination func(context.Context, *localengine.Engine, *localengine.Listing) verdict
@@ -68,7 +68,7 @@ func verdictOnFile(l *localengine.Listing, err error) verdict {
 }
 
 func membershipFile(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {
-	return verdictOnFile(l, enginelink.CheckMembershipFile(l.Info))
+	return verdictOnFile(l, pairingnode.CheckMembershipFile(l.Info))
 }
 
 func certificates(_ context.Context, _ *localengine.Engine, l *localengine.Listing) verdict {

@@ -16,7 +16,7 @@ import (
 	"skep/internal/engine/olderengine/olderenginenode"
 	"skep/internal/engine/taskcontainer"
 	"skep/internal/images/keepertags"
-	"skep/internal/machine/localdisk"
+	"skep/internal/machine/diskspace/diskspacenode"
 	"skep/internal/state"
 	"skep/internal/sys/backoff"
 )
@@ -26,7 +26,7 @@ type Follower struct {
 	Engine   *localengine.Engine
 	Listings *localengine.Cache
 	Kills    *taskcontainer.MemoryKills
-	Disk     *localdisk.Disk
+	Disk     *diskspacenode.Disk
 	Tags     *keepertags.Tagger
 	Compose  *composehistory.Recorder
 	Images   *imagehistory.Recorder

@@ -28,7 +28,7 @@ const (
 // attachFailure matches how an engine says that it could not attach a container, or has no copy of its overlay network.
 var attachFailure = regexp.MustCompile(`attach(ing)? to network|network \S+ not found`)
 
-// Checked implements enginelink.Link.Checked.
+// Checked implements pairingnode.Link.Checked.
 func (o *Keeper) Checked(healthy bool) {
 	if !healthy {
 		o.startsLeft.Store(startAttempts)

@@ -23,8 +23,8 @@ import (
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
 	"skep/internal/images/keepertags"
+	"skep/internal/machine/diskspace/diskspacenode"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/localdisk"
 	"skep/internal/testing/fakeengine"
 )
 
@@ -76,7 +76,7 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 	}
 	follower := &engineevents.Follower{
 		Engine: engine, Listings: reporter.Listings, Kills: reporter.Kills, Compose: compose, Images: images, Log: log,
-		Disk: &localdisk.Disk{Engine: engine, Log: log, EditImages: func(func(localdisk.TaskImages) bool) error { return nil }},
+		Disk: &diskspacenode.Disk{Engine: engine, Log: log, EditImages: func(func(diskspacenode.TaskImages) bool) error { return nil }},
 		Tags: &keepertags.Tagger{Engine: engine, Log: log},
 	}
 	take := func(routine bool) (_ *skep.VolumeReport, asked bool) {

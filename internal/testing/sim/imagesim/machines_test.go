@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/pairserver"
+	"skep/internal/machine/pairing/pairingserver"
 	"skep/internal/state"
 	"skep/model"
 	"skep/rpc"
@@ -40,8 +40,8 @@ func (m *machine) pulls(image string) bool {
 	return m.runs(image) && (m.claimed || !state.IsShipped(image))
 }
 
-func (w *world) pairing(m *machine) (context.Context, *pairserver.Server) {
-	return rpc.WithCaller(w.t.Context(), rpc.Identity{NodeID: m.swarmd}), &pairserver.Server{
+func (w *world) pairing(m *machine) (context.Context, *pairingserver.Server) {
+	return rpc.WithCaller(w.t.Context(), rpc.Identity{NodeID: m.swarmd}), &pairingserver.Server{
 		Members: func() []*api.RaftMember { return nil },
 		Store:   w.Store, Challenge: func(string, string) (bool, error) { return true, nil },
 	}

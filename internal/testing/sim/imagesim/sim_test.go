@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/pairserver"
+	"skep/internal/machine/pairing/pairingserver"
 	"skep/internal/state"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
@@ -51,7 +51,7 @@ func TestSeeds(t *testing.T) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			w := &world{
-				Cluster: looptest.New(pairserver.Loop(), orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop()),
+				Cluster: looptest.New(pairingserver.Loop(), orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop()),
 				t:       t, rand: rand.New(rand.NewPCG(seed, 0)),
 			}
 			w.begin()

@@ -1,0 +1,114 @@
+package pairingnode
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/registry"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
+	"github.com/moby/moby/client"
+
+	"skep/internal/engine/localengine"
+	"skep/internal/state/pair"
+)
+
+// Membership is an engine's view of its swarm.
+type Membership struct {
+	// Joined is false if the engine is in no swarm.
+	Joined bool
+	// NodeID is empty until the engine has a certificate.
+	NodeID string
+
+	active    bool
+	challenge string
+	dataDir   string
+	// addr is the advertised address. Either address is empty if it is unknown.
+	addr, dataPathAddr string
+	managers           []string // as HOST:PORT, sorted
+	authorization      []string // plugins
+	registries         *registry.ServiceConfig
+	// file is the path of the membership file, and stored its content.
+	file   string
+	stored storedMembership
+}
+
+func (m Membership) certificates() certificates {
+	return certificates{dataDir: m.dataDir, nodeID: m.NodeID}
+}
+
+// QueryMembership queries the engine. It fails unless the engine is a worker or in no swarm.
+func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, error) {
+	all, err := e.Info(ctx)
+	if err != nil {
+		return Membership{}, err
+	}
+	info := all.Swarm
+	switch {
+	case info.ControlAvailable || info.LocalNodeState == swarm.LocalNodeStateLocked:
+		return Membership{}, fmt.Errorf("the Docker Engine at %s is a manager of another swarm: take it out of that swarm with 'docker swarm leave', omit --engine, or use --takeover to keep that swarm", e.Socket())
+	case info.LocalNodeState == swarm.LocalNodeStateError:
+		return Membership{}, fmt.Errorf("the Docker Engine at %s has a failed swarm membership: reset it with 'docker swarm leave': %s", e.Socket(), info.Error)
+	case isStopping(all):
+		return Membership{}, fmt.Errorf("the Docker Engine at %s is shutting down or leaving its swarm: if this lasts, restart it", e.Socket())
+	case all.LiveRestoreEnabled:
+		return Membership{}, fmt.Errorf("the Docker Engine at %s has live-restore enabled, which Docker does not support in a swarm: turn it off in daemon.json", e.Socket())
+	}
+	m := Membership{
+		Joined:  info.LocalNodeState != swarm.LocalNodeStateInactive,
+		NodeID:  info.NodeID,
+		dataDir: all.DockerRootDir,
+		active:  info.LocalNodeState == swarm.LocalNodeStateActive,
+
+		authorization: all.Plugins.Authorization,
+		registries:    all.RegistryConfig,
+	}
+	m.file = membershipFile(all)
+	m.stored = readMembership(m.file)
+	m.addr, m.dataPathAddr = info.NodeAddr, m.stored.dataPathAddr(info.NodeAddr)
+	for _, peer := range info.RemoteManagers {
+		if challenge, ok := strings.CutPrefix(peer.NodeID, pair.ChallengePrefix); ok {
+			m.challenge = challenge
+		} else {
+			m.managers = append(m.managers, peer.Addr)
+		}
+	}
+	slices.Sort(m.managers)
+	return m, nil
+}
+
+// membershipFile exists from an engine's join to the end of its leave.
+func membershipFile(info system.Info) string {
+	return filepath.Join(info.DockerRootDir, "swarm", "docker-state.json")
+}
+
+// isStopping reports whether an engine only seems to be in no swarm. While it shuts down, it has stopped its agent but
+// still accepts a join. It would then start tasks, and never exit.
+func isStopping(info system.Info) bool {
+	if info.Swarm.LocalNodeState != swarm.LocalNodeStateInactive {
+		return false
+	}
+	_, err := os.Stat(membershipFile(info))
+	return err == nil
+}
+
+// joinDrained joins the engine as a drained worker, so that it gets no tasks until it
+// has the labels and the role of its pair.
+func joinDrained(ctx context.Context, e *localengine.Engine, manager, token, advertise, dataPath string) error {
+	_, err := e.Docker(ctx).SwarmJoin(ctx, client.SwarmJoinOptions{
+		ListenAddr:    "0.0.0.0", // required, although a worker serves no API
+		AdvertiseAddr: advertise,
+		DataPathAddr:  dataPath,
+		RemoteAddrs:   []string{manager},
+		JoinToken:     token,
+		Availability:  swarm.NodeAvailabilityDrain,
+	})
+	if err != nil {
+		return fmt.Errorf("join the Docker Engine to the manager at %s: %w", manager, err)
+	}
+	return nil
+}
