@@ -26,7 +26,7 @@ import (
 	"skep/internal/images/outdated"
 	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/jobs/oneoff"
-	"skep/internal/jobs/runner"
+	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/internal/machine/diskspace"
 	"skep/internal/machine/drainsilence"
 	"skep/internal/machine/pairing/pairingserver"
@@ -238,7 +238,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Store: m.store, Restorer: s.restorer, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now,
 		Snapshots: s.backups.Snapshots, LatestManifest: s.backups.LatestManifest, ManifestOf: s.backups.ManifestOf,
 	})
-	schedules := &runner.Server{Store: m.store, Now: m.cfg.Now}
+	schedules := &scheduleserver.Server{Store: m.store, Now: m.cfg.Now}
 	skep.RegisterSchedulesServer(r, schedules)
 	skep.RegisterJobRunsServer(r, schedules)
 	skep.RegisterStacksServer(r, s.stacks)
@@ -299,7 +299,7 @@ func (m *Manager) loops() []loop.Any {
 	return []loop.Any{
 		pairingserver.Loop(),
 		orchestrator.Loop(),
-		runner.Loop(),
+		scheduleserver.Loop(),
 		allocator.Loop(),
 		m.services.mover.Loop(),
 		m.services.restorer.Loop(),

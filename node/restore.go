@@ -23,7 +23,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/health/notify"
 	"skep/internal/images/thirdparty"
-	"skep/internal/jobs/runner"
+	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/internal/move"
 	"skep/internal/service/directstop"
 	"skep/internal/stack/leader"
@@ -187,7 +187,7 @@ func (o RestoreOptions) apply(ctx context.Context, st *store.Store) error {
 	if !o.Drill {
 		return notify.MarkRestored(ctx, st)
 	}
-	if err := runner.SuspendForDrill(ctx, st); err != nil {
+	if err := scheduleserver.SuspendForDrill(ctx, st); err != nil {
 		return err
 	}
 	return notify.RemoveForDrill(ctx, st)

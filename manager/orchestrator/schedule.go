@@ -12,7 +12,7 @@ import (
 	"skep/model"
 )
 
-// A scheduled job follows its record, which package runner writes: an iteration runs only while the
+// A scheduled job follows its record, which package scheduleserver writes: an iteration runs only while the
 // record shows it in progress, and its tasks stay for as long as the record lists it.
 
 func (p *planner) scheduleOf(svc *api.Service) *skep.JobSchedule {

@@ -7,14 +7,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"skep/internal/jobs/runner"
+	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/manager/orchestrator"
 	"skep/store/loop/looptest"
 )
 
 func TestScheduledJobs(t *testing.T) {
 	t.Parallel()
-	cluster := looptest.New(orchestrator.Loop(), runner.Loop())
+	cluster := looptest.New(orchestrator.Loop(), scheduleserver.Loop())
 	cluster.Draw(t, "service failing mode=job:1 schedule=@hourly timeout=1m")
 	cluster.Draw(t, "service late mode=job:1 schedule=@hourly")
 	for range 3 {

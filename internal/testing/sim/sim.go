@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/jobs/runner"
+	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/manager/allocator"
 	"skep/manager/orchestrator"
 	"skep/manager/reaper"
@@ -35,7 +35,7 @@ func (f *Failure) Unwrap() error { return f.Err }
 
 // NewCluster returns an empty cluster with the loops that run tasks.
 func NewCluster() *looptest.Cluster {
-	return looptest.New(orchestrator.Loop(), runner.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
+	return looptest.New(orchestrator.Loop(), scheduleserver.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
 }
 
 // Run simulates steps events and then heals the cluster. It returns the script and, on error, a *Failure.

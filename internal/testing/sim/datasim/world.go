@@ -12,7 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/jobs/runner"
+	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/internal/move"
 	"skep/internal/project/placement"
 	"skep/manager/allocator"
@@ -85,7 +85,7 @@ func newWorld(seed uint64, machines int) *world {
 	}
 	w.mover, w.restorer = newMover(w), newRestorer(w)
 	w.Cluster = looptest.New(
-		orchestrator.Loop(), runner.Loop(), allocator.Loop(), w.mover.server.Mover.Loop(), w.restorer.server.Restorer.Loop(),
+		orchestrator.Loop(), scheduleserver.Loop(), allocator.Loop(), w.mover.server.Mover.Loop(), w.restorer.server.Restorer.Loop(),
 		scheduler.Loop(), reaper.Loop(), assignments.Orphans("m1"))
 	w.mover.server.Store, w.restorer.server.Store = w.Store, w.Store
 	for i := range machines {

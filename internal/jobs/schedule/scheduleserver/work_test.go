@@ -1,4 +1,4 @@
-package runner_test
+package scheduleserver_test
 
 import (
 	"slices"

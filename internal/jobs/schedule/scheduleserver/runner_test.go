@@ -1,4 +1,4 @@
-package runner_test
+package scheduleserver_test
 
 import (
 	"fmt"
@@ -14,8 +14,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
-	"skep/internal/jobs/runner"
 	"skep/internal/jobs/schedule"
+	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/internal/state"
 	"skep/manager/allocator"
 	"skep/manager/controlapi"
@@ -31,7 +31,7 @@ type swarm struct {
 	*looptest.Cluster
 	t       *testing.T
 	control *controlapi.Server
-	server  *runner.Server
+	server  *scheduleserver.Server
 }
 
 func backup(expression string) *api.ServiceSpec {
@@ -44,9 +44,9 @@ func backup(expression string) *api.ServiceSpec {
 
 func newSwarm(t *testing.T, spec *api.ServiceSpec) *swarm {
 	t.Helper()
-	c := looptest.New(orchestrator.Loop(), runner.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
+	c := looptest.New(orchestrator.Loop(), scheduleserver.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
 	s := &swarm{
-		Cluster: c, t: t, server: &runner.Server{Store: c.Store, Now: c.Now},
+		Cluster: c, t: t, server: &scheduleserver.Server{Store: c.Store, Now: c.Now},
 		control: controlapi.New(controlapi.Config{Store: c.Store, NewID: func() string { return "backup" }}),
 	}
 	s.Draw(t, "node n1")
