@@ -8,8 +8,8 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/machine/mover"
 	"skep/internal/machine/worker"
+	"skep/internal/move/movenode"
 )
 
 // backupEngine implements worker.Engine.
@@ -20,7 +20,7 @@ type backupEngine struct {
 
 // EnsureVolumeID implements worker.Engine.
 func (e backupEngine) EnsureVolumeID(mountpoint string) string {
-	return mover.EnsureVolumeID(e.Engine, mountpoint)
+	return movenode.EnsureVolumeID(e.Engine, mountpoint)
 }
 
 // startBackupWorker also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.

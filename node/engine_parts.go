@@ -16,7 +16,7 @@ import (
 	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
 	"skep/internal/machine/mountinspect"
-	"skep/internal/machine/mover"
+	"skep/internal/move/movenode"
 	"skep/internal/network/loopback/loopbacknode"
 )
 
@@ -30,7 +30,7 @@ type engineParts struct {
 	reporter  *inventorynode.Reporter
 	inspector *mountinspect.Inspector
 	carrier   *anonymousnode.Carrier
-	mover     *mover.Mover
+	mover     *movenode.Mover
 	loopback  *loopbacknode.Source
 	events    *engineevents.Follower
 }
@@ -51,7 +51,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 		tasks:     &taskcontainer.Finder{Engine: engine, Kills: kills},
 		inspector: &mountinspect.Inspector{Engine: engine, Folders: folders, Log: log},
 		carrier:   &anonymousnode.Carrier{Engine: engine},
-		mover:     &mover.Mover{Engine: engine, Folders: folders, Secrets: secrets},
+		mover:     &movenode.Mover{Engine: engine, Folders: folders, Secrets: secrets},
 		loopback:  &loopbacknode.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
 		reporter: &inventorynode.Reporter{
 			Engine: engine, Listings: listings, Kills: kills, Folders: folders, Compose: compose, Images: images,

@@ -20,7 +20,7 @@ var messageReaders = []string{
 	"cli/exit.go",
 	"internal/backup/runs/configure.go",
 	"internal/images/shipped/shippednode/trust.go",
-	"internal/machine/mover/move.go",
+	"internal/move/movenode/move.go",
 	// The words of a Docker Engine.
 	"cli/proxy.go",
 	"cli/service_run_network.go",
