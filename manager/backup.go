@@ -3,11 +3,11 @@ package manager
 import (
 	"slices"
 
-	"skep/internal/backup"
+	"skep/internal/backup/statebackup"
 )
 
-func (m *Manager) backupServer() *backup.Server {
-	return &backup.Server{Store: m.store, Identity: m.cfg.Identity, Addr: m.cfg.Addr, RaftIDs: m.usedRaftIDs, Now: m.cfg.Now}
+func (m *Manager) backupServer() *statebackup.Server {
+	return &statebackup.Server{Store: m.store, Identity: m.cfg.Identity, Addr: m.cfg.Addr, RaftIDs: m.usedRaftIDs, Now: m.cfg.Now}
 }
 
 // usedRaftIDs returns the IDs of the current and former raft members.

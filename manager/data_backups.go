@@ -8,9 +8,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/userport/guard"
+	"skep/internal/backup/backupserver"
 	"skep/internal/backup/restic"
 	"skep/internal/backup/restore"
-	"skep/internal/backup/runs"
 	"skep/internal/engine/nodelink/nodelinkserver"
 	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/stack/backupchoice"
@@ -18,12 +18,12 @@ import (
 	"skep/store/swarmds"
 )
 
-func (m *Manager) newBackups(links *nodelinkserver.Links, images *shippedserver.Server) *runs.Leader {
+func (m *Manager) newBackups(links *nodelinkserver.Links, images *shippedserver.Server) *backupserver.Leader {
 	cache := filepath.Join(filepath.Dir(m.cfg.Dir), restic.CacheName)
-	return &runs.Leader{
+	return &backupserver.Leader{
 		Store: m.store, Ask: m.askAboutBackups(links), Now: m.cfg.Now, Log: m.cfg.Log, Images: images.Archive,
 		AuthorizeCommand: m.authorizeBackupCommand, Current: m.oncePaired,
-		Open: func(r *skep.BackupRepository) runs.Repository {
+		Open: func(r *skep.BackupRepository) backupserver.Repository {
 			record := func(ctx context.Context, damage error) { m.backupDamage().Record(ctx, r, damage.Error()) }
 			return restic.Repository{BackupRepository: r, CacheDir: cache, OnDamage: record}
 		},
@@ -31,12 +31,12 @@ func (m *Manager) newBackups(links *nodelinkserver.Links, images *shippedserver.
 	}
 }
 
-func (m *Manager) backupDamage() runs.DamageRecorder {
-	return runs.DamageRecorder{Store: m.store, Log: m.cfg.Log}
+func (m *Manager) backupDamage() backupserver.DamageRecorder {
+	return backupserver.DamageRecorder{Store: m.store, Log: m.cfg.Log}
 }
 
 func (m *Manager) askAboutBackups(links *nodelinkserver.Links) swarmds.Ask {
-	return m.backupDamage().Watching(runs.RecordingHolders(m.store, links.Ask))
+	return m.backupDamage().Watching(backupserver.RecordingHolders(m.store, links.Ask))
 }
 
 // authorizeBackupCommand audits a backup command, or its refusal.

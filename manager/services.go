@@ -14,8 +14,8 @@ import (
 	"skep/ca"
 	"skep/internal/access/uitoken"
 	"skep/internal/access/users"
+	"skep/internal/backup/backupserver"
 	"skep/internal/backup/restore"
-	"skep/internal/backup/runs"
 	"skep/internal/data/inventory"
 	"skep/internal/data/volumedefs"
 	"skep/internal/engine/nodelink/nodelinkserver"
@@ -85,7 +85,7 @@ type services struct {
 	stacks     *stack.Server
 	inventory  *inventory.Server
 	mover      *move.Mover
-	backups    *runs.Leader
+	backups    *backupserver.Leader
 	restorer   *restore.Restorer
 	images     *shippedserver.Server
 }

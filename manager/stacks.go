@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/userport/guard"
-	"skep/internal/backup/runs"
+	"skep/internal/backup/backupserver"
 	"skep/internal/data/inventory"
 	"skep/internal/images/logins"
 	"skep/internal/images/outdated"
@@ -27,7 +27,7 @@ import (
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
 func (m *Manager) newStacks(
-	reports *inventory.Server, registries *logins.Server, images *shippedserver.Server, sites leader.Sites, backups *runs.Leader,
+	reports *inventory.Server, registries *logins.Server, images *shippedserver.Server, sites leader.Sites, backups *backupserver.Leader,
 ) *stack.Server {
 	planner := &plan.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode, Ask: reports.Ask,

@@ -5,35 +5,35 @@ import (
 	"log/slog"
 	"sync"
 
+	"skep/internal/backup/backupnode"
 	"skep/internal/backup/restic"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/taskcontainer"
-	"skep/internal/machine/worker"
 	"skep/internal/move/movenode"
 )
 
-// backupEngine implements worker.Engine.
+// backupEngine implements backupnode.Engine.
 type backupEngine struct {
 	*localengine.Engine
 	*taskcontainer.Finder
 }
 
-// EnsureVolumeID implements worker.Engine.
+// EnsureVolumeID implements backupnode.Engine.
 func (e backupEngine) EnsureVolumeID(mountpoint string) string {
 	return movenode.EnsureVolumeID(e.Engine, mountpoint)
 }
 
 // startBackupWorker also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.
 func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
-	cfg := worker.Config{CacheDir: n.dir.join(restic.CacheName), PauseRecord: n.dir.join(worker.PauseRecordName), NoExec: n.cfg.NoExec}
+	cfg := backupnode.Config{CacheDir: n.dir.join(restic.CacheName), PauseRecord: n.dir.join(backupnode.PauseRecordName), NoExec: n.cfg.NoExec}
 	if n.engine == nil {
-		n.backups = worker.New(cfg)
+		n.backups = backupnode.New(cfg)
 		return func() {}
 	}
 	cfg.Engine = backupEngine{n.engine, n.parts.tasks}
 	cfg.RequireMounted = n.parts.folders.RequireMounted
 	cfg.Images = n.parts.images
-	n.backups = worker.New(cfg)
+	n.backups = backupnode.New(cfg)
 	ctx, cancel := context.WithCancel(ctx)
 	var resuming sync.WaitGroup
 	resuming.Go(func() {
@@ -46,5 +46,5 @@ func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
 
 // pausedByBackup implements inventorynode.Reporter.PausedByBackup.
 func (d *stateDir) pausedByBackup() []string {
-	return worker.RecordedPause(d.join(worker.PauseRecordName))
+	return backupnode.RecordedPause(d.join(backupnode.PauseRecordName))
 }

@@ -17,11 +17,11 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/backup/backupnode"
 	"skep/internal/data/fencing/fencingnode"
 	"skep/internal/engine/localengine"
 	"skep/internal/engine/nodelink/nodelinknode"
 	"skep/internal/images/shipped/layers"
-	"skep/internal/machine/worker"
 	"skep/internal/network/encryption/encryptionnode"
 	"skep/internal/network/firewall/firewallnode"
 	"skep/internal/network/ipv6relay"
@@ -79,7 +79,7 @@ type node struct {
 	pairing  *pairer
 	agent    *agent.Agent
 	tunnels  *nodelinknode.Responder
-	backups  *worker.Worker
+	backups  *backupnode.Worker
 	parts    *engineParts              // nil without Config.Engine
 	guard    *fencingnode.Guard        // likewise
 	names    *reservednamesnode.Holder // likewise

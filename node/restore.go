@@ -16,9 +16,9 @@ import (
 	"skep/ca"
 	"skep/internal/access/featuregate"
 	"skep/internal/access/users"
-	"skep/internal/backup"
+	"skep/internal/backup/backupserver"
 	"skep/internal/backup/restore"
-	"skep/internal/backup/runs"
+	"skep/internal/backup/statebackup"
 	"skep/internal/backup/withdrawals"
 	"skep/internal/data/claims"
 	"skep/internal/health/notify"
@@ -95,7 +95,7 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 	if err != nil {
 		return nil, err
 	}
-	b, err := backup.Read(ctx, file, key, now)
+	b, err := statebackup.Read(ctx, file, key, now)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func RestoreWith(ctx context.Context, cfg Config, file io.Reader, key string, op
 }
 
 // withdrawAccess takes from the state in b the access that was withdrawn after the backup. worker may be nil.
-func (o RestoreOptions) withdrawAccess(ctx context.Context, b *backup.Backup, worker *survivor, now time.Time) (withdrawals.Result, error) {
+func (o RestoreOptions) withdrawAccess(ctx context.Context, b *statebackup.Backup, worker *survivor, now time.Time) (withdrawals.Result, error) {
 	if o.Withdrawals == nil {
 		return withdrawals.Result{}, nil
 	}
@@ -157,7 +157,7 @@ func (o RestoreOptions) withdrawAccess(ctx context.Context, b *backup.Backup, wo
 // long ago, and the original swarm may still be running.
 func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options RestoreOptions) (*store.Snapshot, error) {
 	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
-	for _, end := range []func(context.Context, *store.Store) error{leader.CloseDeploys, move.Close, restore.Close, runs.Suspend, directstop.NoteRestore} {
+	for _, end := range []func(context.Context, *store.Store) error{leader.CloseDeploys, move.Close, restore.Close, backupserver.Suspend, directstop.NoteRestore} {
 		if err := end(ctx, fork); err != nil {
 			return nil, fmt.Errorf("end the operations that were in progress: %w", err)
 		}
@@ -177,11 +177,11 @@ func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options R
 
 func (o RestoreOptions) apply(ctx context.Context, st *store.Store) error {
 	if o.Repository != nil {
-		if err := runs.UseRepository(ctx, st, o.Repository); err != nil {
+		if err := backupserver.UseRepository(ctx, st, o.Repository); err != nil {
 			return err
 		}
 	}
-	if err := runs.SetDrill(ctx, st, o.Drill); err != nil {
+	if err := backupserver.SetDrill(ctx, st, o.Drill); err != nil {
 		return err
 	}
 	if !o.Drill {
@@ -207,7 +207,7 @@ func (d *stateDir) checkEmpty() error {
 
 // restore writes a manager's state. In a new directory, state.json comes last, so that swarmd rejects the result of an
 // interrupted restore. A worker, which may be nil, stays one until its certificates are replaced, so those come last.
-func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey, worker *survivor, options RestoreOptions) error {
+func (d *stateDir) restore(b *statebackup.Backup, unlockKey ca.UnlockKey, worker *survivor, options RestoreOptions) error {
 	if err := d.removeUnfinishedRestore(); err != nil {
 		return err
 	}

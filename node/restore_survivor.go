@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/backup"
+	"skep/internal/backup/statebackup"
 	"skep/internal/machine/pairing/pairingnode"
 )
 
@@ -38,7 +38,7 @@ func (d *stateDir) findSurvivor(now time.Time) (*survivor, error) {
 }
 
 // check returns why the worker must not become the manager of the swarm in b.
-func (s *survivor) check(ctx context.Context, machine Machine, b *backup.Backup, options RestoreOptions) error {
+func (s *survivor) check(ctx context.Context, machine Machine, b *statebackup.Backup, options RestoreOptions) error {
 	if s.clusterID != b.Cluster.GetId() {
 		return fmt.Errorf("this machine is a worker of swarm %s, but the backup is of swarm %s: use the backup of its own swarm, "+
 			"or first run 'swarmctl cluster leave' on it", s.clusterID, b.Cluster.GetId())

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"skep/agent/exec/process"
-	"skep/internal/machine/worker"
+	"skep/internal/backup/backupnode"
 	"skep/internal/network/ipv6relay"
 )
 
@@ -17,8 +17,8 @@ func main() {
 	if process.IsShim() {
 		os.Exit(process.ShimMain())
 	}
-	if worker.IsPauser() {
-		os.Exit(worker.PauserMain())
+	if backupnode.IsPauser() {
+		os.Exit(backupnode.PauserMain())
 	}
 	if ipv6relay.IsRelay() {
 		os.Exit(ipv6relay.Main())

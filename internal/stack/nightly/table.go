@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/backupserver"
 	"skep/internal/backup/coverage"
-	"skep/internal/backup/runs"
 	"skep/internal/health"
 	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
@@ -204,7 +204,7 @@ func (t turn) unhealthy() string {
 }
 
 func (t turn) noBackup() string {
-	why := runs.WhyNoBackup(t.snapshot, t.record.Stack)
+	why := backupserver.WhyNoBackup(t.snapshot, t.record.Stack)
 	if why == "" {
 		return ""
 	}

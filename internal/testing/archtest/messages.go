@@ -18,7 +18,7 @@ var messageReaders = []string{
 	// The words of gRPC, restic, the Go library and the kernel.
 	"cli/connect_release.go",
 	"cli/exit.go",
-	"internal/backup/runs/configure.go",
+	"internal/backup/backupserver/configure.go",
 	"internal/images/shipped/shippednode/trust.go",
 	"internal/move/movenode/move.go",
 	// The words of a Docker Engine.

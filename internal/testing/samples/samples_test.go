@@ -18,8 +18,8 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/access/recoveryfile"
-	"skep/internal/backup"
 	"skep/internal/backup/restic"
+	"skep/internal/backup/statebackup"
 	"skep/internal/state"
 	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
@@ -113,7 +113,7 @@ func isAuditEntry(r *api.Resource) bool { return strings.HasPrefix(r.Kind, state
 // checkBackup compares the objects in a backup file, restores it, and starts a manager from the result.
 func checkBackup(t *testing.T, s sample, file []byte, key string) {
 	t.Helper()
-	objects := must(backup.Read(t.Context(), bytes.NewReader(file), key, s.made))(t).State.Export()
+	objects := must(statebackup.Read(t.Context(), bytes.NewReader(file), key, s.made))(t).State.Export()
 	compare(t, objects, s.objects, stored)
 	checkConfidential(t, objects)
 

@@ -16,8 +16,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/backupkey"
+	"skep/internal/backup/backupserver"
 	"skep/internal/backup/restic"
-	"skep/internal/backup/runs"
 	"skep/internal/state/pair"
 	"skep/store"
 )
@@ -31,7 +31,7 @@ const saveTime = 1300 * time.Millisecond
 // backupRuns has the leader of the backups. It stands in for the repository, and for the nodes' side of a run.
 type backupRuns struct {
 	// Repository is nil. No run in a healthy repository without shipped images calls its other methods.
-	runs.Repository
+	backupserver.Repository
 	w *shopWorld
 	// turn is held by the world, except in rest. The leader reads its clock whenever it wakes up, and so waits for that.
 	turn sync.Mutex
@@ -60,10 +60,10 @@ func newBackupRuns(w *shopWorld) *backupRuns {
 }
 
 // leader returns one that serves requests in the world's turn.
-func (b *backupRuns) leader() *runs.Leader {
-	return &runs.Leader{
+func (b *backupRuns) leader() *backupserver.Leader {
+	return &backupserver.Leader{
 		Store: b.w.Store, Ask: b.ask, Now: b.w.Now, Log: slog.New(slog.DiscardHandler),
-		Open:       func(*skep.BackupRepository) runs.Repository { return b },
+		Open:       func(*skep.BackupRepository) backupserver.Repository { return b },
 		Current:    func(context.Context) (*store.Snapshot, error) { return b.w.Store.Read(), nil },
 		WriteState: func(io.Writer, string) error { return nil },
 	}
@@ -170,7 +170,7 @@ func (b *backupRuns) history() restic.History {
 // publish shows the repository to the restores.
 func (b *backupRuns) publish() { b.w.restorer.snapshots = b.history().Snapshots }
 
-// History implements runs.Repository, like the next methods.
+// History implements backupserver.Repository, like the next methods.
 func (b *backupRuns) History(context.Context) (restic.History, error) {
 	return b.history(), b.failure()
 }

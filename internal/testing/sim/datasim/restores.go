@@ -11,9 +11,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/backupserver"
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restore"
-	"skep/internal/backup/runs"
 	"skep/internal/data/claims"
 	"skep/model"
 	"skep/store"
@@ -262,7 +262,7 @@ func (rs *restorer) decided(c *skep.VolumeClaim) {
 func (rs *restorer) swarmRestored() {
 	w := rs.w
 	w.must(restore.Close(context.Background(), w.Store))
-	w.must(runs.Suspend(context.Background(), w.Store))
+	w.must(backupserver.Suspend(context.Background(), w.Store))
 	for _, a := range rs.attempts {
 		for name, s := range a.stages {
 			if s.in != nil && !a.committed { // the operator has had that data replaced
