@@ -13,8 +13,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
+	"skep/internal/health/problem"
 	"skep/internal/jobs/schedule"
-	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 )

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 )
 
 // firewallWarnings waits for the nodes to follow the firewall's new setting, and says where they do not.

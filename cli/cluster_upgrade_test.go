@@ -7,8 +7,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
+	"skep/internal/health/problem"
 	"skep/internal/machine/hostsetup"
-	"skep/internal/observe/problem"
 	"skep/internal/state/pair"
 	"skep/internal/sys/version"
 )

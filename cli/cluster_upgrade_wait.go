@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 )
 
 // upgradePatience is how long a machine and the swarm may take to recover from a restart.

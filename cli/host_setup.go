@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/internal/access/remote"
+	"skep/internal/health/problem"
 	"skep/internal/machine/hostsetup"
-	"skep/internal/observe/problem"
 	"skep/internal/sys/escape"
 )
 

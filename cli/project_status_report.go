@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/health/status"
-	"skep/internal/observe/problem"
 	"skep/internal/service/describe"
 	"skep/internal/sites/site"
 	"skep/model"

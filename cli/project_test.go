@@ -11,7 +11,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 )
 
 // everyday runs a project command on stack.yml.

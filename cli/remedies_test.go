@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"skep/api/skep"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 )
 
 // advisedCommand matches a command in advice. Its group holds the arguments.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 	"skep/internal/stack/client"
 )
 

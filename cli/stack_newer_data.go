@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 	"skep/internal/sites/verdict"
 	"skep/internal/sys/escape"
 )

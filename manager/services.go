@@ -19,7 +19,7 @@ import (
 	"skep/internal/data/inventory"
 	"skep/internal/data/volumedefs"
 	"skep/internal/engine/nodelink/nodelinkserver"
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
 	"skep/internal/health/insight"
 	"skep/internal/health/notify"
 	"skep/internal/images/logins"
@@ -111,10 +111,10 @@ func (m *Manager) newServices(external *ca.External) services {
 		Store: m.store, ClusterID: cluster, Ask: links.Ask, Audit: m.audit.Session, Log: m.cfg.Log,
 	}
 	network := netcheck.New(netcheck.Config{
-		Store: m.store, Converse: links.Converse, Problems: health.NetworkProblems, Log: m.cfg.Log,
+		Store: m.store, Converse: links.Converse, Problems: healthreport.NetworkProblems, Log: m.cfg.Log,
 	})
 	sites := sitecheck.New(sitecheck.Config{
-		Store: m.store, Ask: links.Ask, Problems: health.SiteProblems, Now: m.cfg.Now, Log: m.cfg.Log,
+		Store: m.store, Ask: links.Ask, Problems: healthreport.SiteProblems, Now: m.cfg.Now, Log: m.cfg.Log,
 	})
 	reports := &inventory.Server{Store: m.store, Ask: links.Ask, Log: m.cfg.Log, ForStack: placement.ForStack(m.store)}
 	images := m.newImages()

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
-	"skep/internal/dashboard"
+	"skep/internal/health/dashboard"
 )
 
 func (c Config) dashboardEndpoint() dashboard.Endpoint {

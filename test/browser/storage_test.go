@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/uitoken"
 	"skep/internal/backup/coverage"
-	"skep/internal/dashboard"
+	"skep/internal/health/dashboard"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/inproc"

@@ -8,9 +8,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/health/status"
 	"skep/internal/jobs/schedule"
-	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/store"

@@ -5,8 +5,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/health/problem"
 	"skep/internal/health/status"
-	"skep/internal/observe/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"

@@ -6,7 +6,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health/checkoutput"
 	"skep/internal/health/explain"
 	"skep/model"
 	"skep/store"
@@ -20,7 +19,7 @@ func (s *Server) ExplainTask(ctx context.Context, r *skep.ExplainTaskRequest) (*
 		return nil, model.Errorf(model.NotFound, "task %.80q not found", r.GetTaskId())
 	}
 	e := ExplainTask(s.cfg.Now(), snapshot, t)
-	checkoutput.Reader{Snapshot: snapshot, Ask: s.cfg.Ask}.AddToTask(ctx, e)
+	Reader{Snapshot: snapshot, Ask: s.cfg.Ask}.AddToTask(ctx, e)
 	return e, nil
 }
 
@@ -32,7 +31,7 @@ func (s *Server) ExplainService(ctx context.Context, r *skep.ExplainServiceReque
 		return nil, model.Errorf(model.NotFound, "service %.80q not found", r.GetServiceId())
 	}
 	e := ExplainService(s.cfg.Now(), snapshot, svc)
-	checkoutput.Reader{Snapshot: snapshot, Ask: s.cfg.Ask}.AddToService(ctx, e)
+	Reader{Snapshot: snapshot, Ask: s.cfg.Ask}.AddToService(ctx, e)
 	return e, nil
 }
 

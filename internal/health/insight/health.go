@@ -9,19 +9,18 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
-	"skep/internal/health"
-	"skep/internal/health/checkoutput"
+	"skep/internal/health/healthreport"
 	"skep/internal/images/logins"
 	"skep/store"
 )
 
 // EvaluateHealth reports the health of the managers at time now. The cluster may be nil.
 func EvaluateHealth(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) *skep.ClusterHealthResponse {
-	return health.Evaluate(managerFacts(now, raft, cluster, nodes))
+	return healthreport.Evaluate(managerFacts(now, raft, cluster, nodes))
 }
 
-func managerFacts(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) health.Facts {
-	f := health.Facts{Now: now, Term: raft.Term, Commit: raft.Commit, Cluster: cluster, Nodes: slices.Collect(nodes)}
+func managerFacts(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) healthreport.Facts {
+	f := healthreport.Facts{Now: now, Term: raft.Term, Commit: raft.Commit, Cluster: cluster, Nodes: slices.Collect(nodes)}
 	for _, m := range raft.Members {
 		f.Members = append(f.Members, memberHealth(raft, m))
 	}
@@ -37,19 +36,19 @@ func (s *Server) ClusterHealth(ctx context.Context, request *skep.ClusterHealthR
 	facts := s.facts(ctx, refusedLogins)
 	facts.PredictsLosses = true
 	facts.Stack = request.GetStack()
-	report := health.Evaluate(facts)
-	checkoutput.Reader{Snapshot: facts.Snapshot, Ask: s.cfg.Ask}.AddToProblems(ctx, report.Problems)
+	report := healthreport.Evaluate(facts)
+	Reader{Snapshot: facts.Snapshot, Ask: s.cfg.Ask}.AddToProblems(ctx, report.Problems)
 	return report, nil
 }
 
 // PeriodicHealth is like ClusterHealth, for a caller that asks all the time. It reuses older answers of registries,
 // and leaves out the output of health checks, which receivers of notifications must not get.
 func (s *Server) PeriodicHealth(ctx context.Context) *skep.ClusterHealthResponse {
-	return health.Evaluate(s.facts(ctx, s.cfg.Logins.PeriodicRefusals))
+	return healthreport.Evaluate(s.facts(ctx, s.cfg.Logins.PeriodicRefusals))
 }
 
 // facts collects the inputs of the health report.
-func (s *Server) facts(ctx context.Context, refusedLogins func(context.Context, *store.Snapshot) []logins.Refusal) health.Facts {
+func (s *Server) facts(ctx context.Context, refusedLogins func(context.Context, *store.Snapshot) []logins.Refusal) healthreport.Facts {
 	raft := s.view()
 	if s.cfg.Disks != nil {
 		disks := s.cfg.Disks(ctx)

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
 )
 
 const (
@@ -50,13 +50,13 @@ func (r *refusals) add(latest refusal) {
 	}
 }
 
-func (r *refusals) recent() []health.RefusedNode {
+func (r *refusals) recent() []healthreport.RefusedNode {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expire()
-	var nodes []health.RefusedNode
+	var nodes []healthreport.RefusedNode
 	for _, latest := range r.byNode {
-		nodes = append(nodes, health.RefusedNode{Name: cmp.Or(latest.hostname, latest.nodeID), Host: latest.host})
+		nodes = append(nodes, healthreport.RefusedNode{Name: cmp.Or(latest.hostname, latest.nodeID), Host: latest.host})
 	}
 	return nodes
 }

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 	"skep/internal/sys/escape"
 )
 

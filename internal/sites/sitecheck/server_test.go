@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
 	"skep/internal/sites/site"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/state"
@@ -119,7 +119,7 @@ func (s *swarm) elect() {
 		s.stop()
 	}
 	server := sitecheck.New(sitecheck.Config{
-		Store: s.store, Ask: s.ask, Problems: health.SiteProblems, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		Store: s.store, Ask: s.ask, Problems: healthreport.SiteProblems, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
@@ -179,7 +179,7 @@ func (s *swarm) compare(problems []*skep.Problem, want string) {
 
 func (s *swarm) wantHealth(want string) {
 	s.t.Helper()
-	s.compare(health.SiteProblems(time.Now(), s.store.Read(), site.Stored(s.store.Read()), false), want)
+	s.compare(healthreport.SiteProblems(time.Now(), s.store.Read(), site.Stored(s.store.Read()), false), want)
 }
 
 // wantDeploy checks what the end of a deploy reports, and how long it waits.

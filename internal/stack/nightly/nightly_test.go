@@ -17,7 +17,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
 	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
 	"skep/internal/images/outdated"
@@ -227,7 +227,7 @@ func (w *swarm) news() (texts []string) {
 
 // warnings returns the warnings and critical problems about updates.
 func (w *swarm) warnings() (text string) {
-	for _, p := range health.Evaluate(health.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems {
+	for _, p := range healthreport.Evaluate(healthreport.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems {
 		if strings.HasPrefix(p.Id, "auto-update") && p.Severity >= skep.Problem_WARNING {
 			text += fmt.Sprintln(p.Severity, p.What, p.Why, p.Next)
 		}
@@ -620,7 +620,7 @@ func TestUpdateAccountsForAnOutageOnlyForAWhile(t *testing.T) {
 	w.Draw(t, "service shop_db stack=shop constraint=node.id==none\nsettle")
 	for _, want := range []string{"auto-update/shop", ""} {
 		w.Wait(20 * time.Minute)
-		problems := health.Evaluate(health.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems
+		problems := healthreport.Evaluate(healthreport.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems
 		i := slices.IndexFunc(problems, func(p *skep.Problem) bool { return p.ServiceId == "shop_db" })
 		if i < 0 || problems[i].CausedBy != want {
 			t.Errorf("got %v, want an outage with the cause %q", problems, want)

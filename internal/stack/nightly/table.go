@@ -11,10 +11,10 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/backupserver"
 	"skep/internal/backup/coverage"
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
+	"skep/internal/health/problem"
 	"skep/internal/health/status"
 	"skep/internal/images/autoupdate"
-	"skep/internal/observe/problem"
 	"skep/internal/service/depends"
 	"skep/internal/service/describe"
 	"skep/internal/sites/site"
@@ -195,7 +195,7 @@ func (t turn) unhealthy() string {
 			findings[svc.GetId()] = found
 		}
 	}
-	for _, p := range health.SiteProblems(t.now, t.snapshot, findings, true) {
+	for _, p := range healthreport.SiteProblems(t.now, t.snapshot, findings, true) {
 		if problem.AboutSite(p) && p.Severity >= skep.Problem_WARNING {
 			return p.What
 		}

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/redact"
 	"skep/internal/access/rights"
-	"skep/internal/observe/problem"
+	"skep/internal/health/problem"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/remark"

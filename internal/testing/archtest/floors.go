@@ -33,7 +33,7 @@ var floors = [][]string{
 	},
 	{"internal/backup"},
 	{"internal/health"},
-	{"internal/dashboard", "internal/stack"},
+	{"internal/health/dashboard", "internal/stack"},
 	{"cli", "internal/machine"},
 	{"internal/takeover"},
 	{"manager"},

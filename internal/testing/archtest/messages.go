@@ -26,7 +26,7 @@ var messageReaders = []string{
 	"cli/service_run_network.go",
 	"internal/project/keptfiles/sources.go",
 	"internal/health/explain/missingpath.go",
-	"internal/health/image_pulls.go",
+	"internal/health/healthreport/image_pulls.go",
 	"internal/project/hostsettings/hostsettingsnode/gpu.go",
 	"internal/network/overlays/stranded.go",
 	"internal/images/shipped/shippedclient/tags.go",

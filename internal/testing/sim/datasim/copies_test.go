@@ -10,8 +10,8 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/inventory/inventorynode"
 	"skep/internal/data/inventory/volumerecord"
-	"skep/internal/health"
 	"skep/internal/health/explain"
+	"skep/internal/health/healthreport"
 )
 
 // loss returns what the swarm says that discarding the copy on m may lose.
@@ -42,7 +42,7 @@ func (s scene) discardWithLoss(m *machine, want string) {
 // problems returns the health problems about local data, each as one line.
 func (s scene) problems() (lines string) {
 	s.quiesce()
-	for _, p := range health.Evaluate(health.Facts{Now: s.Now(), Snapshot: s.Store.Read()}).GetProblems() {
+	for _, p := range healthreport.Evaluate(healthreport.Facts{Now: s.Now(), Snapshot: s.Store.Read()}).GetProblems() {
 		if strings.Contains(p.What, "volume data") {
 			lines += p.What + "; " + p.Why + "; " + p.Next + "\n"
 		}

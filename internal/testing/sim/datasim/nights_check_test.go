@@ -10,9 +10,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
+	"skep/internal/health/problem"
 	"skep/internal/images/autoupdate"
-	"skep/internal/observe/problem"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/object"
 	"skep/internal/state"
@@ -217,7 +217,7 @@ func (w *nightWorld) siteWorks() bool {
 
 // criticalProblems returns those of the project that a notification would report.
 func (w *nightWorld) criticalProblems() []*skep.Problem {
-	problems := health.Evaluate(health.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems
+	problems := healthreport.Evaluate(healthreport.Facts{Now: w.Now(), Snapshot: w.Store.Read()}).Problems
 	return slices.DeleteFunc(problems, func(p *skep.Problem) bool {
 		isOfProject := p.ServiceId != "" || p.Id == problem.AutoUpdate.ID(shop)
 		return !isOfProject || p.Severity < skep.Problem_CRITICAL || p.CausedBy != ""

@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/health"
+	"skep/internal/health/healthreport"
 )
 
 // recoveries is a swarm with the project shop, whose managers are restored again and again.
@@ -193,7 +193,7 @@ var outdatedCopy = regexp.MustCompile(`^node (\w+) has an outdated copy of (?:vo
 
 // followAdviceToDiscard checks the copies that health says are only taking up space.
 func (r *recoveries) followAdviceToDiscard() {
-	for _, p := range health.Evaluate(health.Facts{Now: r.Now(), Snapshot: r.Store.Read()}).GetProblems() {
+	for _, p := range healthreport.Evaluate(healthreport.Facts{Now: r.Now(), Snapshot: r.Store.Read()}).GetProblems() {
 		if !strings.HasPrefix(p.Next, "to free the space") {
 			continue
 		}
