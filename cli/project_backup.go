@@ -13,8 +13,8 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/jobs/schedule"
 	"skep/internal/sites/verdict"
-	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
@@ -52,7 +52,7 @@ func (a *app) noteLastBackup(plan *skep.StackPlan) {
 }
 
 // notePlannedBackup says what up would do about a backup.
-func (a *app) notePlannedBackup(p *client.Planned) {
+func (a *app) notePlannedBackup(p *deployclient.Planned) {
 	if !p.Plan.BacksUpByDefault {
 		a.noteLastBackup(p.Plan)
 		return
@@ -62,7 +62,7 @@ func (a *app) notePlannedBackup(p *client.Planned) {
 
 // submitWithBackup is submit for a deploy that first saves its stack. The nodes pull the images before, so that the backup
 // is as recent as possible, and a missing image costs none.
-func (w *deployWatch) submitWithBackup(ctx context.Context, s client.Submission, flags deployFlags) (*skep.ApplyStackResponse, error) {
+func (w *deployWatch) submitWithBackup(ctx context.Context, s deployclient.Submission, flags deployFlags) (*skep.ApplyStackResponse, error) {
 	if slices.ContainsFunc(s.Plan.Changes, deploy.Changes) {
 		if err := w.pullImages(ctx, s.Request, flags.waitFlags); err != nil {
 			return nil, err

@@ -6,21 +6,21 @@ import (
 	"os"
 
 	"skep/api/skep"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
 // This file keeps a project from replacing another one, and getting its data, because their folders have the same name.
 // The leader cannot tell, because only this computer knows its folders and their repositories.
 
-func (a *app) refuseWrongFolder(ctx context.Context, p *client.Project) error {
+func (a *app) refuseWrongFolder(ctx context.Context, p *deployclient.Project) error {
 	if wrong := a.findWrongFolder(ctx, p); wrong != nil {
 		return wrong.refusal()
 	}
 	return nil
 }
 
-func (a *app) warnOfWrongFolder(ctx context.Context, p *client.Project) {
+func (a *app) warnOfWrongFolder(ctx context.Context, p *deployclient.Project) {
 	if wrong := a.findWrongFolder(ctx, p); wrong != nil {
 		a.warn(wrong.problem + "; a deploy is refused: " + wrong.choices)
 	}
@@ -28,7 +28,7 @@ func (a *app) warnOfWrongFolder(ctx context.Context, p *client.Project) {
 
 // findWrongFolder objects to a folder that implies the name of a project which another folder has deployed to this swarm.
 // Otherwise it returns nil.
-func (a *app) findWrongFolder(ctx context.Context, p *client.Project) *wrongTarget {
+func (a *app) findWrongFolder(ctx context.Context, p *deployclient.Project) *wrongTarget {
 	if !p.NameIsImplied {
 		return nil
 	}
@@ -59,7 +59,7 @@ func describeSource(source *skep.ProjectSource) string {
 }
 
 // otherLocalFolder returns another folder of this computer that has deployed a project of that name to this swarm, or "".
-func (a *app) otherLocalFolder(ctx context.Context, p *client.Project) string {
+func (a *app) otherLocalFolder(ctx context.Context, p *deployclient.Project) string {
 	if os.Getenv("CI") != "" { // a runner may keep a checkout for each of its concurrent jobs
 		return ""
 	}

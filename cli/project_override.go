@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
 // checkOverride examines the override file of a remote deploy, if the user has not named it. It refuses to add one that
 // git ignores, and warns of any other. That of the proxy is meant for the server.
-func (d *deployer) checkOverride(ctx context.Context, p *client.Project) ([]compose.Warning, error) {
+func (d *deployer) checkOverride(ctx context.Context, p *deployclient.Project) ([]compose.Warning, error) {
 	if len(p.Discovered) < 2 || p.Name == proxyStack {
 		return nil, nil
 	}

@@ -8,7 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/images/shipped/shippedclient"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
@@ -22,7 +22,7 @@ func (d *deployer) prepare(ctx context.Context, flags upFlags, waiting waitFlags
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToPrepare, flags.images)
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToPrepare, flags.images)
 	if err != nil {
 		return d.explainLosses(err)
 	}
@@ -38,7 +38,7 @@ func (d *deployer) prepare(ctx context.Context, flags upFlags, waiting waitFlags
 
 // finishPreparation has the nodes pull the images of a plan. It fails if a deploy would be refused for another reason than
 // that Compose still runs.
-func (d *deployer) finishPreparation(ctx context.Context, planned *client.Planned, waiting waitFlags) error {
+func (d *deployer) finishPreparation(ctx context.Context, planned *deployclient.Planned, waiting waitFlags) error {
 	plan := planned.Plan
 	faults := faultsOf(planned)
 	d.printPlanNotes(planned)
@@ -66,7 +66,7 @@ func (d *deployer) finishPreparation(ctx context.Context, planned *client.Planne
 }
 
 // pullImages waits until the nodes have the images that a deploy would start.
-func (a *app) pullImages(ctx context.Context, r *client.Request, flags waitFlags) error {
+func (a *app) pullImages(ctx context.Context, r *deployclient.Request, flags waitFlags) error {
 	steps, id := a.stackClient(), rand.Text()
 	var response *skep.PullImagesResponse
 	err := poller{a.conn, a.Err}.await(ctx, operation{

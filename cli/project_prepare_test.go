@@ -13,7 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 )
 
@@ -83,9 +83,9 @@ func TestPlanBesideComposePrintsFaultsFirstAndComposeLast(t *testing.T) {
 	var out strings.Builder
 	a := newApp(Streams{Out: &out, Err: &out}, &connection{})
 	spec := &api.ServiceSpec{Annotations: &api.Annotations{Name: "app_db"}}
-	project := client.Project{Stack: &compose.Stack{Name: "app", Services: []compose.Service{{Spec: spec}}}}
-	resolved := &client.Resolved{Selection: &client.Selection{Project: project}}
-	err := a.newDeployer().showPlan(&client.Planned{Resolved: resolved, Plan: &skep.StackPlan{
+	project := deployclient.Project{Stack: &compose.Stack{Name: "app", Services: []compose.Service{{Spec: spec}}}}
+	resolved := &deployclient.Resolved{Selection: &deployclient.Selection{Project: project}}
+	err := a.newDeployer().showPlan(&deployclient.Planned{Resolved: resolved, Plan: &skep.StackPlan{
 		Stack: "app", Changed: new(true), ComposeMustStop: "Compose still runs",
 		Problems: []*skep.StackProblem{
 			{Kind: "service", Name: "app_db", Message: "a typo"},

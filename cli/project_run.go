@@ -17,8 +17,8 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/state"
 )
 
@@ -140,7 +140,7 @@ func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) er
 	if err := d.refuseWrongFolder(ctx, project); err != nil {
 		return err
 	}
-	selection, err := d.selectServices(ctx, project, client.Scope{})
+	selection, err := d.selectServices(ctx, project, deployclient.Scope{})
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (d *deployer) deployIdle(ctx context.Context, flags upFlags, key string) er
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, idle, client.ToDeploy, flags.images)
+	resolved, err := d.steps.Images(ctx, idle, deployclient.ToDeploy, flags.images)
 	if err != nil {
 		return d.explainLosses(err)
 	}
@@ -181,11 +181,11 @@ func (d *deployer) compareWithFiles(ctx context.Context, files projectFlags, key
 	if err != nil {
 		return nil, err
 	}
-	selection, err := d.selectServices(ctx, project, client.Scope{PreserveScale: true})
+	selection, err := d.selectServices(ctx, project, deployclient.Scope{PreserveScale: true})
 	if err != nil {
 		return nil, err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToCompare, client.ImageOptions{Mode: imagechoice.PullNever})
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToCompare, deployclient.ImageOptions{Mode: imagechoice.PullNever})
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +212,7 @@ func (a *app) warnIfFilesDiffer(ctx context.Context, up upFlags, key string, dep
 // startDependencies starts the stopped services on which the target of files depends.
 func (a *app) startDependencies(c *cobra.Command, files *compose.Stack, deployed map[string]*api.ServiceSpec) error {
 	start := &skep.ServicesOperation{Operation: skep.StackDeploy_START}
-	for _, name := range client.TargetsWithDependencies(files) {
+	for _, name := range deployclient.TargetsWithDependencies(files) {
 		if name == files.Targets[0] || slices.Contains(files.Inactive, name) {
 			continue
 		}

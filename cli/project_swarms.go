@@ -12,14 +12,14 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/remote"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
 // This file keeps a command from creating a second copy of a project because the wrong context is current.
 
 // asRemembered returns a project as this computer remembers it.
-func asRemembered(p *client.Project) rememberedProject {
+func asRemembered(p *deployclient.Project) rememberedProject {
 	folder, _ := filepath.Abs(filepath.Dir(cmp.Or(p.Files...)))
 	if resolved, err := filepath.EvalSymlinks(folder); err == nil {
 		folder = resolved
@@ -38,7 +38,7 @@ func (c *connection) swarmID(ctx context.Context) string {
 }
 
 // rememberDeploy records that the folder of a project deploys it to this swarm.
-func (a *app) rememberDeploy(ctx context.Context, p *client.Project) {
+func (a *app) rememberDeploy(ctx context.Context, p *deployclient.Project) {
 	if !p.IsCompose() || len(a.conn.target.servers) == 0 {
 		return
 	}
@@ -64,7 +64,7 @@ func (w *wrongTarget) refusal() error {
 	return errors.New(w.problem + "\nNothing was changed: " + w.choices)
 }
 
-func (a *app) refuseWrongSwarm(ctx context.Context, p *client.Project) error {
+func (a *app) refuseWrongSwarm(ctx context.Context, p *deployclient.Project) error {
 	wrong, err := a.findWrongSwarm(ctx, p)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (a *app) refuseWrongSwarm(ctx context.Context, p *client.Project) error {
 	return nil
 }
 
-func (a *app) warnOfWrongSwarm(ctx context.Context, p *client.Project) error {
+func (a *app) warnOfWrongSwarm(ctx context.Context, p *deployclient.Project) error {
 	wrong, err := a.findWrongSwarm(ctx, p)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (a *app) warnOfWrongSwarm(ctx context.Context, p *client.Project) error {
 
 // findWrongSwarm objects to a swarm that the user has not named, and in which a command would create a project although
 // its folder has deployed it to the swarm of another context. Otherwise it returns nil.
-func (a *app) findWrongSwarm(ctx context.Context, p *client.Project) (*wrongTarget, error) {
+func (a *app) findWrongSwarm(ctx context.Context, p *deployclient.Project) (*wrongTarget, error) {
 	if !a.conn.target.implicit {
 		return nil, nil
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"skep/internal/images/imagechoice"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 )
 
 // upFlags are the flags that up and plan share.
 type upFlags struct {
 	project    projectFlags
 	load       loadFlags
-	scope      client.Scope
-	images     client.ImageOptions
+	scope      deployclient.Scope
+	images     deployclient.ImageOptions
 	pull, node string
 }
 
@@ -87,7 +87,7 @@ func (d *deployer) plan(ctx context.Context, flags upFlags, services []string) e
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToCompare, flags.images)
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToCompare, flags.images)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (d *deployer) up(ctx context.Context, flags upFlags, running deployFlags, s
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToDeploy, flags.images)
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToDeploy, flags.images)
 	if err != nil {
 		return d.explainLosses(err)
 	}
@@ -180,13 +180,13 @@ func (d *deployer) up(ctx context.Context, flags upFlags, running deployFlags, s
 }
 
 // loadProject is the step Load for the project commands. It also selects the profiles of the given services.
-func (d *deployer) loadProject(ctx context.Context, flags upFlags, services []string) (*client.Project, error) {
+func (d *deployer) loadProject(ctx context.Context, flags upFlags, services []string) (*deployclient.Project, error) {
 	node, err := d.findRequestedNode(ctx, flags.node)
 	if err != nil {
 		return nil, err
 	}
 	flags.project.applyTo(&flags.load, services)
-	return d.load(ctx, client.LoadOptions{Options: flags.load.options([]string{flags.project.name}), NodeID: node})
+	return d.load(ctx, deployclient.LoadOptions{Options: flags.load.options([]string{flags.project.name}), NodeID: node})
 }
 
 // findRequestedNode returns the ID of the node that --node names, or "" without that flag.
@@ -206,7 +206,7 @@ func (a *app) findRequestedNode(ctx context.Context, name string) (string, error
 }
 
 // review fails if a project cannot be deployed as planned. Otherwise it explains the images, and words the plan's notes.
-func (d *deployer) review(p *client.Planned) error {
+func (d *deployer) review(p *deployclient.Planned) error {
 	if err := d.refuseProblems(p); err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (d *deployer) review(p *client.Planned) error {
 }
 
 // reviewBesideCompose is review for a command that changes no service, and so goes on if Compose still runs the project.
-func (d *deployer) reviewBesideCompose(p *client.Planned) error {
+func (d *deployer) reviewBesideCompose(p *deployclient.Planned) error {
 	if err := d.refuseProblemsUnlessComposeRuns(p); err != nil {
 		return err
 	}

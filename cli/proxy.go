@@ -17,7 +17,7 @@ import (
 	"skep/api"
 	"skep/examples/https"
 	"skep/internal/sites/site"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 	"skep/model"
 )
@@ -76,7 +76,7 @@ func (a *app) initProxy(c *cobra.Command, folder string) error {
 			"  x-skep: {site: shop.example.com, port: 8000}\n", escape.Argument(folder))
 		return nil
 	}
-	if client.IsPortRefusal(failure) {
+	if deployclient.IsPortRefusal(failure) {
 		return errors.Join(fmt.Errorf("%w\nThe proxy needs ports 80 and 443: free them, and run this command again", failure), removeFiles(created))
 	}
 	// A node without swarmd, or with an earlier one, does not say who has a port, so only the attempt finds that.
@@ -99,11 +99,11 @@ func (d *deployer) deployProxy(ctx context.Context, files []string) error {
 	if err != nil {
 		return err
 	}
-	selection, err := d.selectServices(ctx, project, client.Scope{})
+	selection, err := d.selectServices(ctx, project, deployclient.Scope{})
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToDeploy, client.ImageOptions{})
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToDeploy, deployclient.ImageOptions{})
 	if err != nil {
 		return d.explainLosses(err)
 	}

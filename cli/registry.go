@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"skep/api"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 )
 
 // registry defines the flags that involve the image's registry.
@@ -19,7 +19,7 @@ func (f *specFlags) registry() {
 		if !send {
 			return nil
 		}
-		if c.PullOptions.RegistryAuth, err = client.RegistryAuth(c.Image); err != nil {
+		if c.PullOptions.RegistryAuth, err = deployclient.RegistryAuth(c.Image); err != nil {
 			return err
 		}
 		if c.PullOptions.RegistryAuth == "" {
@@ -40,7 +40,7 @@ func (f *specFlags) registry() {
 		case d.container() == nil:
 			return errContainerOnly
 		}
-		pinned, platforms, err := client.ResolveImage(ctx, d.registries, d.container().Image, d.container().GetPullOptions().GetRegistryAuth())
+		pinned, platforms, err := deployclient.ResolveImage(ctx, d.registries, d.container().Image, d.container().GetPullOptions().GetRegistryAuth())
 		if err != nil {
 			return err
 		}

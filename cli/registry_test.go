@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"skep/internal/service/describe"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/model"
 )
 
@@ -49,12 +49,12 @@ func TestRegistryAuth(t *testing.T) {
 		"t.example/web":   "",
 		"e.example/web":   "",
 	} {
-		encoded, err := client.RegistryAuth(image)
+		encoded, err := deployclient.RegistryAuth(image)
 		if got, _ := base64.URLEncoding.DecodeString(encoded); err != nil || string(got) != want {
 			t.Errorf("%s: got %s, %v; want %s", image, got, err, want)
 		}
 	}
-	if _, err := client.RegistryAuth("m.example/web"); err == nil || !strings.Contains(err.Error(), "docker-credential-missing") {
+	if _, err := deployclient.RegistryAuth("m.example/web"); err == nil || !strings.Contains(err.Error(), "docker-credential-missing") {
 		t.Errorf("got %v, want an error that names the missing credential helper", err)
 	}
 }

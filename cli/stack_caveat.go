@@ -6,7 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/service/describe"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 )
 
@@ -20,15 +20,15 @@ func butClause(omissions string) string {
 	return ", but " + omissions
 }
 
-func deployOmissions(p *client.Planned) string {
+func deployOmissions(p *deployclient.Planned) string {
 	return joinOmissions(p.Plan, uncheckedCaveat(p), unbuiltCaveat(p), unsentCaveat(p))
 }
 
-func planOmissions(p *client.Planned) string {
+func planOmissions(p *deployclient.Planned) string {
 	return joinOmissions(p.Plan, uncheckedCaveat(p), uncomparedSourceCaveat(p), unsentCaveat(p), unselectedCaveat(p))
 }
 
-func rollbackOmissions(revision *client.Revision, plan *skep.StackPlan) string {
+func rollbackOmissions(revision *deployclient.Revision, plan *skep.StackPlan) string {
 	return joinOmissions(plan, keptSecretsCaveat(revision), unpinnedCaveat(revision, plan))
 }
 
@@ -38,7 +38,7 @@ func joinOmissions(plan *skep.StackPlan, own ...string) string {
 	return strings.Join(slices.Concat(stackSentences(plan, remark.Caveat), own), ", and ")
 }
 
-func uncheckedCaveat(p *client.Planned) string {
+func uncheckedCaveat(p *deployclient.Planned) string {
 	switch len(p.UncheckedTags) {
 	case 0:
 		return ""
@@ -48,35 +48,35 @@ func uncheckedCaveat(p *client.Planned) string {
 	return "the tags of " + describe.FirstFew(p.UncheckedTags) + " were not checked"
 }
 
-func unbuiltCaveat(p *client.Planned) string {
+func unbuiltCaveat(p *deployclient.Planned) string {
 	if len(p.Unbuilt) == 0 {
 		return ""
 	}
 	return "the source of " + describe.FirstFew(p.Unbuilt) + " was not built (a service that sets image needs --build)"
 }
 
-func uncomparedSourceCaveat(p *client.Planned) string {
+func uncomparedSourceCaveat(p *deployclient.Planned) string {
 	if len(p.Unbuilt) == 0 {
 		return ""
 	}
 	return "the source of " + describe.FirstFew(p.Unbuilt) + " is compared only with --build"
 }
 
-func unsentCaveat(p *client.Planned) string {
+func unsentCaveat(p *deployclient.Planned) string {
 	if len(p.Unsent) == 0 {
 		return ""
 	}
 	return "this machine's files in " + describe.FirstFew(p.Unsent) + " are neither compared nor sent"
 }
 
-func unselectedCaveat(p *client.Planned) string {
+func unselectedCaveat(p *deployclient.Planned) string {
 	if len(p.Targets) == 0 || len(p.Inactive) == 0 {
 		return ""
 	}
 	return "only the selected services were compared"
 }
 
-func unpinnedCaveat(revision *client.Revision, plan *skep.StackPlan) string {
+func unpinnedCaveat(revision *deployclient.Revision, plan *skep.StackPlan) string {
 	names := revision.UnpinnedServices(plan)
 	if len(names) == 0 {
 		return ""
@@ -84,7 +84,7 @@ func unpinnedCaveat(revision *client.Revision, plan *skep.StackPlan) string {
 	return describe.FirstFew(names) + " may still run the newer image, because the revision has only a tag and no digest"
 }
 
-func keptSecretsCaveat(revision *client.Revision) string {
+func keptSecretsCaveat(revision *deployclient.Revision) string {
 	switch len(revision.KeptSecrets) {
 	case 0:
 		return ""

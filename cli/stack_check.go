@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 )
 
 // faultsOf returns the problems that remain once Compose has stopped, or nil. It removes the warnings that repeat them.
-func faultsOf(p *client.Planned) error {
+func faultsOf(p *deployclient.Planned) error {
 	faults := slices.DeleteFunc(slices.Clone(p.Plan.Problems), (*skep.StackProblem).GetUntilComposeStops)
 	if len(faults) == 0 {
 		return nil

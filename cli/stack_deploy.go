@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/sites/verdict"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
@@ -46,9 +46,9 @@ func (f deployFlags) options() *skep.DeployOptions {
 }
 
 // submission returns a new deploy of a request, with these flags.
-func (f deployFlags) submission(r *client.Request, plan *skep.StackPlan) client.Submission {
+func (f deployFlags) submission(r *deployclient.Request, plan *skep.StackPlan) deployclient.Submission {
 	record := &skep.StackRecord{Id: rand.Text(), Message: f.message, Restores: r.Restores(), Idle: f.idle}
-	return client.Submission{Request: r, Plan: plan, Record: record, Options: f.options()}
+	return deployclient.Submission{Request: r, Plan: plan, Record: record, Options: f.options()}
 }
 
 func newStackDeployCommand(a *app) *cobra.Command {
@@ -92,7 +92,7 @@ func (d *deployer) stackDeploy(c *cobra.Command, args []string, flags stackFlags
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToDeploy, flags.images)
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToDeploy, flags.images)
 	if err != nil {
 		return d.explainLosses(err)
 	}
@@ -107,7 +107,7 @@ func (d *deployer) stackDeploy(c *cobra.Command, args []string, flags stackFlags
 }
 
 // deploy prints the notes of a plan, and submits it unless it has losses.
-func (d *deployer) deploy(ctx context.Context, p *client.Planned, running deployFlags) error {
+func (d *deployer) deploy(ctx context.Context, p *deployclient.Planned, running deployFlags) error {
 	if len(p.Plan.Losses) > 0 {
 		return d.refuseLosses(p.Plan)
 	}
@@ -145,7 +145,7 @@ func (d *deployer) deploy(ctx context.Context, p *client.Planned, running deploy
 }
 
 // withBuildAdvice names --build if a deploy has failed over an image that it could have built.
-func (d *deployer) withBuildAdvice(p *client.Planned, err error) error {
+func (d *deployer) withBuildAdvice(p *deployclient.Planned, err error) error {
 	status := ExitStatus(err)
 	if status != ExitFailed && status != ExitTimeout {
 		return err
@@ -159,7 +159,7 @@ func (d *deployer) withBuildAdvice(p *client.Planned, err error) error {
 
 // submitAndFollow hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
 // Only an atomic deploy needs the stack's history.
-func (w *deployWatch) submitAndFollow(ctx context.Context, s client.Submission, flags deployFlags, history *skep.ListStackRevisionsResponse) error {
+func (w *deployWatch) submitAndFollow(ctx context.Context, s deployclient.Submission, flags deployFlags, history *skep.ListStackRevisionsResponse) error {
 	submit := w.submit
 	if flags.backup {
 		submit = w.submitWithBackup
@@ -187,7 +187,7 @@ func (w *deployWatch) submitAndFollow(ctx context.Context, s client.Submission, 
 }
 
 // submit repeats the step Submit until the leader has taken the deploy.
-func (w *deployWatch) submit(ctx context.Context, s client.Submission, flags deployFlags) (response *skep.ApplyStackResponse, _ error) {
+func (w *deployWatch) submit(ctx context.Context, s deployclient.Submission, flags deployFlags) (response *skep.ApplyStackResponse, _ error) {
 	steps := w.stackClient()
 	deadline := time.Now().Add(max(flags.timeout, minPatience))
 	var nextAttempt, backupLimit time.Time

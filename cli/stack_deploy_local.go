@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/model"
 )
 
@@ -31,14 +31,14 @@ type localDeploy struct {
 type localRun struct {
 	*deploy.Run
 	*app
-	request *client.Request
+	request *deployclient.Request
 	record  *skep.StackDeploy
 	written map[string]*api.ServiceSpec
 }
 
 // newLocalDeploy continues after the response to the request that has recorded the revision. history is from
 // before that request.
-func (a *app) newLocalDeploy(ctx context.Context, s client.Submission,
+func (a *app) newLocalDeploy(ctx context.Context, s deployclient.Submission,
 	options *skep.DeployOptions, response *skep.ApplyStackResponse, history *skep.ListStackRevisionsResponse,
 ) (*localDeploy, error) {
 	files := s.Request.Files()
@@ -69,7 +69,7 @@ func (a *app) newLocalDeploy(ctx context.Context, s client.Submission,
 	return d, err
 }
 
-func (a *app) newLocalRun(r *client.Request, files deploy.Files, record *skep.StackDeploy, recorded *skep.ApplyStackResponse) *localRun {
+func (a *app) newLocalRun(r *deployclient.Request, files deploy.Files, record *skep.StackDeploy, recorded *skep.ApplyStackResponse) *localRun {
 	record.Revision, record.Restores = recorded.GetRecorded(), r.Restores()
 	run := deploy.Resume(record, files, deploy.Takeover{Unrecorded: recorded})
 	return &localRun{Run: run, app: a, request: r, record: record, written: map[string]*api.ServiceSpec{}}
@@ -116,12 +116,12 @@ func (d *localDeploy) startUndo(ctx context.Context) error {
 		return nil
 	}
 	options, runOptions := deploy.UndoOptions(forward.record, forward.request.Files(), u)
-	files := client.UndoRequest(options, u.Services, d.restores).Files()
+	files := deployclient.UndoRequest(options, u.Services, d.restores).Files()
 	sent := slices.Clone(u.Services)
 	if options.Prune { // the plan would remove every service that the request lacks
 		sent = append(sent, untouchedServices(services, u)...)
 	}
-	r := client.UndoRequest(options, sent, d.restores)
+	r := deployclient.UndoRequest(options, sent, d.restores)
 	steps := d.stackClient()
 	plan, err := steps.PlanRequest(ctx, r)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 	"skep/internal/sys/escape"
 )
@@ -99,7 +99,7 @@ func (w *deployWatch) succeeded(ctx context.Context, d *skep.StackDeploy, detach
 	case done != "":
 		w.say("Stack %s has %s", w.stack, done)
 	case d.Rollback:
-		w.say("Stack %s is back at %s%s", w.stack, client.RestoredState(d.Restores), butClause(w.omissions))
+		w.say("Stack %s is back at %s%s", w.stack, deployclient.RestoredState(d.Restores), butClause(w.omissions))
 	case w.everyday:
 		w.summarize(d)
 	default:
@@ -283,7 +283,7 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 	if result, applies := w.resultWithKeptImage(ctx, undo); applies {
 		return result
 	}
-	target := client.RestoredState(undo.Restores)
+	target := deployclient.RestoredState(undo.Restores)
 	if spared := deploy.Spared(undo); len(spared) > 0 {
 		target += " (except for " + strings.Join(spared, " and ") + ")"
 	}
@@ -306,7 +306,7 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 func (w *deployWatch) resultWithKeptImage(ctx context.Context, undo *skep.StackDeploy) (_ string, applies bool) {
 	result := "Stack " + w.stack + " was not rolled back"
 	if len(undo.Changes) > 0 {
-		result = "Stack " + w.stack + " was only partly rolled back to " + client.RestoredState(undo.Restores)
+		result = "Stack " + w.stack + " was only partly rolled back to " + deployclient.RestoredState(undo.Restores)
 	}
 	if undo.Outcome == skep.StackDeploy_FAILED && deploy.KeptForData(failedService(undo)) {
 		return result + ": " + w.causeOf(undo, undo.Cause, w.deployDetails(ctx, undo)) + w.liveFilesOfDeploy(ctx, undo), true

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/stack/client"
 	"skep/internal/stack/deploy"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
@@ -176,7 +176,7 @@ func (w *deployWatch) sayLog(s *skep.DeployedService) {
 
 func (w *deployWatch) introduce(d *skep.StackDeploy) {
 	if d.Undoes != "" {
-		w.say("Rolling stack %s back to %s", w.stack, client.RestoredState(d.Restores))
+		w.say("Rolling stack %s back to %s", w.stack, deployclient.RestoredState(d.Restores))
 	}
 	if d.Revision != 0 {
 		w.say("Deploying revision %d", d.Revision)

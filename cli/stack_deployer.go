@@ -6,13 +6,13 @@ import (
 
 	"google.golang.org/grpc"
 
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 )
 
-// deployer runs the steps of package client for one command, and prints what they report.
+// deployer runs the steps of package deployclient for one command, and prints what they report.
 type deployer struct {
 	*app
-	steps *client.Client
+	steps *deployclient.Client
 	notes noteMemory
 	// fileFlag is the flag with which the command names a Compose file.
 	fileFlag string
@@ -20,7 +20,7 @@ type deployer struct {
 
 func (a *app) newDeployer() *deployer {
 	d := &deployer{app: a, fileFlag: "-f"}
-	d.steps = &client.Client{
+	d.steps = &deployclient.Client{
 		Conn: currentConn{a.conn}, Retrying: patientConn{currentConn{a.conn}},
 		IsRemote: a.conn.isRemote, LocalNodeID: a.localNodeID, ListDeploys: a.listDeploys,
 		Progress: a.Err, Upload: a.push, Report: d,
@@ -29,7 +29,7 @@ func (a *app) newDeployer() *deployer {
 }
 
 // stackClient returns the client for a command that reads no files, and so has no notes to remember.
-func (a *app) stackClient() *client.Client { return a.newDeployer().steps }
+func (a *app) stackClient() *deployclient.Client { return a.newDeployer().steps }
 
 // patientConn is currentConn, and repeats a request that the swarm cannot handle yet. A failure to connect is final.
 type patientConn struct{ currentConn }
@@ -43,7 +43,7 @@ func (c patientConn) Invoke(ctx context.Context, method string, request, respons
 }
 
 // load is the step Load. If the files are invalid, it prints their warnings.
-func (d *deployer) load(ctx context.Context, options client.LoadOptions) (*client.Project, error) {
+func (d *deployer) load(ctx context.Context, options deployclient.LoadOptions) (*deployclient.Project, error) {
 	options.Stdin = d.In
 	project, err := d.steps.Load(ctx, options)
 	if err != nil {
@@ -53,7 +53,7 @@ func (d *deployer) load(ctx context.Context, options client.LoadOptions) (*clien
 }
 
 // selectServices is the step Select. It names the stack, and checks the files of the selected services.
-func (d *deployer) selectServices(ctx context.Context, project *client.Project, scope client.Scope) (*client.Selection, error) {
+func (d *deployer) selectServices(ctx context.Context, project *deployclient.Project, scope deployclient.Scope) (*deployclient.Selection, error) {
 	selection, err := d.steps.Select(project, scope)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (d *deployer) selectServices(ctx context.Context, project *client.Project, 
 }
 
 // introduce names the stack, and finds out which of its notes are new. Without a swarm, it prints the files' warnings.
-func (d *deployer) introduce(s *client.Selection) error {
+func (d *deployer) introduce(s *deployclient.Selection) error {
 	_, err := d.conn.dial()
 	if err != nil {
 		d.WarnOfFiles(s.Warnings)
@@ -77,7 +77,7 @@ func (d *deployer) introduce(s *client.Selection) error {
 }
 
 // checkFiles prints the new warnings about the files, and fails if this swarm cannot take them.
-func (d *deployer) checkFiles(ctx context.Context, s *client.Selection) error {
+func (d *deployer) checkFiles(ctx context.Context, s *deployclient.Selection) error {
 	warnings := s.Warnings
 	if d.conn.isRemote() {
 		if err := s.RefuseLocalPaths(); err != nil {
@@ -101,7 +101,7 @@ func (d *deployer) checkFiles(ctx context.Context, s *client.Selection) error {
 	return d.conn.requireRelease(ctx)
 }
 
-func (d *deployer) checkEngines(s *client.Selection) error {
+func (d *deployer) checkEngines(s *deployclient.Selection) error {
 	nodes, err := s.Swarm.Nodes()
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (d *deployer) checkEngines(s *client.Selection) error {
 }
 
 // refuseProblems returns the error for a plan with problems, after printing what else stands in the way.
-func (d *deployer) refuseProblems(p *client.Planned) error {
+func (d *deployer) refuseProblems(p *deployclient.Planned) error {
 	if len(p.Plan.Problems) == 0 {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (d *deployer) refuseProblems(p *client.Planned) error {
 }
 
 // refuseProblemsUnlessComposeRuns is for a command that goes on beside Compose, and then reports the problems itself.
-func (d *deployer) refuseProblemsUnlessComposeRuns(p *client.Planned) error {
+func (d *deployer) refuseProblemsUnlessComposeRuns(p *deployclient.Planned) error {
 	if p.Plan.ComposeMustStop != "" {
 		return nil
 	}

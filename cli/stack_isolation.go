@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 )
 
@@ -20,7 +20,7 @@ func exposureNotes(stack *compose.Stack) []remark.Remark {
 }
 
 // markExposures adds the isolation that is lost already to the plan, as the first notes of each service.
-func markExposures(p *client.Planned) {
+func markExposures(p *deployclient.Planned) {
 	marks := map[remark.Subject][]remark.Remark{}
 	for _, mark := range exposureNotes(p.Stack) {
 		mark.Severity, mark.Standing = remark.Note, true

@@ -12,7 +12,7 @@ import (
 
 	"skep/internal/images/imagechoice"
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 )
 
 // loadFlags select the files of a stack and how they are read.
@@ -76,8 +76,8 @@ func (f *loadFlags) check(c *cobra.Command, args []string) error {
 // stackFlags are the flags that stack plan and stack deploy share.
 type stackFlags struct {
 	loadFlags
-	scope        client.Scope
-	images       client.ImageOptions
+	scope        deployclient.Scope
+	images       deployclient.ImageOptions
 	resolveImage string
 }
 
@@ -115,7 +115,7 @@ func (f *stackFlags) applyResolveImage() error {
 
 // loadStack is the step Load for stack plan and stack deploy. What is an error without --compose is read with it, if the
 // stack was deployed that way.
-func (d *deployer) loadStack(c *cobra.Command, args []string, flags stackFlags) (*client.Project, error) {
+func (d *deployer) loadStack(c *cobra.Command, args []string, flags stackFlags) (*deployclient.Project, error) {
 	ctx, options := c.Context(), flags.options(args)
 	d.fileFlag = "-c"
 	if !flags.compose {
@@ -130,7 +130,7 @@ func (d *deployer) loadStack(c *cobra.Command, args []string, flags stackFlags) 
 		}
 		options.Compose = true
 	}
-	project, err := d.load(ctx, client.LoadOptions{Options: options})
+	project, err := d.load(ctx, deployclient.LoadOptions{Options: options})
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (d *deployer) loadStack(c *cobra.Command, args []string, flags stackFlags) 
 }
 
 // loadDockerStack reads the files as 'docker stack deploy' does, and prints nothing.
-func (d *deployer) loadDockerStack(c *cobra.Command, args []string, flags stackFlags) (*client.Project, error) {
+func (d *deployer) loadDockerStack(c *cobra.Command, args []string, flags stackFlags) (*deployclient.Project, error) {
 	if flags.images.Build {
 		return nil, usageError(c, errors.New("--build needs --compose"))
 	}
@@ -147,7 +147,7 @@ func (d *deployer) loadDockerStack(c *cobra.Command, args []string, flags stackF
 	}
 	options := flags.options(args)
 	options.Stdin = d.In
-	return d.steps.Load(c.Context(), client.LoadOptions{Options: options})
+	return d.steps.Load(c.Context(), deployclient.LoadOptions{Options: options})
 }
 
 // explainInvalid prints the warnings that come with the faults of files, and returns err.
@@ -184,7 +184,7 @@ The output has the values of environment variables, but not the content of secre
 			return a.explainInvalid(err)
 		}
 		a.printFileWarnings(stack.Warnings, every)
-		if err := client.CheckAlone(c.Context(), stack); err != nil {
+		if err := deployclient.CheckAlone(c.Context(), stack); err != nil {
 			return err
 		}
 		printNotes(a.Err, append(exposureNotes(stack), specNotes(stack)...))

@@ -5,14 +5,14 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/health/problem"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 )
 
 // The leader judges the sites of a deploy, and chooses whether up is undone. This file has what swarmctl decides instead
 // when it runs the deploy itself; see [localDeploy].
 
 // hasWorked reports whether a stack has a state that is worth returning to. A leader that runs the deploy ignores the result.
-func hasWorked(stack *client.Facts) (bool, error) {
+func hasWorked(stack *deployclient.Facts) (bool, error) {
 	services, err := stack.Specs()
 	if err != nil {
 		return false, err
@@ -29,7 +29,7 @@ func hasWorked(stack *client.Facts) (bool, error) {
 		return true, nil
 	}
 	return slices.ContainsFunc(revisions, func(r *skep.StackRevision) bool {
-		return r.Outcome == skep.StackRevision_SUCCEEDED && !client.IsIdle(r)
+		return r.Outcome == skep.StackRevision_SUCCEEDED && !deployclient.IsIdle(r)
 	}), nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 	"skep/internal/sys/escape"
 )
@@ -46,7 +46,7 @@ func (a *app) refuseLosses(plan *skep.StackPlan) error {
 
 // explainLosses returns the error of the step Images. For builds that would lose values, that is refuseLosses.
 func (a *app) explainLosses(err error) error {
-	if lost, ok := errors.AsType[*client.LossError](err); ok {
+	if lost, ok := errors.AsType[*deployclient.LossError](err); ok {
 		return a.refuseLosses(&skep.StackPlan{Stack: lost.Stack, Losses: lost.Losses})
 	}
 	return err

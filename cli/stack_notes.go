@@ -9,7 +9,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
@@ -26,22 +26,22 @@ type noteMemory struct {
 	current []uint64
 }
 
-// Warn implements client.Reporter.
+// Warn implements deployclient.Reporter.
 func (d *deployer) Warn(texts ...string) { d.warn(texts...) }
 
-// Note implements client.Reporter.
+// Note implements deployclient.Reporter.
 func (d *deployer) Note(texts ...string) { d.note(texts...) }
 
-// WarnOfFiles implements client.Reporter. It leaves out what the last successful deploy has printed.
+// WarnOfFiles implements deployclient.Reporter. It leaves out what the last successful deploy has printed.
 func (d *deployer) WarnOfFiles(warnings []compose.Warning) {
 	d.printFileWarnings(d.notes.newWarnings(warnings), firstFew)
 }
 
-// Repeats implements client.Reporter.
+// Repeats implements deployclient.Reporter.
 func (d *deployer) Repeats(subject, text string) bool { return d.notes.repeats(subject, text) }
 
 // printPlanNotes prints the warnings and notes of a plan that is not shown, except for those that the deploy has already printed.
-func (d *deployer) printPlanNotes(p *client.Planned) {
+func (d *deployer) printPlanNotes(p *deployclient.Planned) {
 	markExposures(p)
 	printNotes(d.Err, notesOf(d.notes.withoutRepeats(p.Plan)))
 	d.warn(stackSentences(p.Plan, remark.Warning)...)
@@ -130,7 +130,7 @@ func (m *noteMemory) withoutRepeats(plan *skep.StackPlan) *skep.StackPlan {
 }
 
 // markJobs says of each job whether the deploy runs it, unless the leader has explained that.
-func markJobs(p *client.Planned) {
+func markJobs(p *deployclient.Planned) {
 	jobs := map[string]bool{}
 	for _, s := range p.Services {
 		jobs[s.Spec.Annotations.Name] = model.Job(s.Spec) && !state.Scheduled(s.Spec)
@@ -148,7 +148,7 @@ func markJobs(p *client.Planned) {
 }
 
 // markBuilds adds to a plan which services a deploy would build.
-func markBuilds(p *client.Planned) {
+func markBuilds(p *deployclient.Planned) {
 	for _, c := range p.Plan.Changes {
 		if c.Kind == "service" && p.AwaitsBuild(c.Name) {
 			remark.Add(c, remark.Remark{
@@ -161,7 +161,7 @@ func markBuilds(p *client.Planned) {
 }
 
 // adaptNotes words the notes on the services that are left out for the project commands.
-func adaptNotes(p *client.Planned) {
+func adaptNotes(p *deployclient.Planned) {
 	for _, c := range p.Plan.Changes {
 		if len(p.Targets) > 0 {
 			remark.Remove(c, remark.Unselected)

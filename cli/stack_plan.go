@@ -11,7 +11,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/sys/escape"
@@ -51,7 +51,7 @@ func (d *deployer) stackPlan(c *cobra.Command, args []string, flags stackFlags) 
 	if err != nil {
 		return err
 	}
-	resolved, err := d.steps.Images(ctx, selection, client.ToCompare, flags.images)
+	resolved, err := d.steps.Images(ctx, selection, deployclient.ToCompare, flags.images)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (d *deployer) stackPlan(c *cobra.Command, args []string, flags stackFlags) 
 }
 
 // showPlan prints a plan, and sets the exit status if it has changes or problems.
-func (d *deployer) showPlan(p *client.Planned) error {
+func (d *deployer) showPlan(p *deployclient.Planned) error {
 	if p.Plan.ComposeMustStop != "" {
 		return d.showPlanBesideCompose(p)
 	}
@@ -80,7 +80,7 @@ func (d *deployer) showPlan(p *client.Planned) error {
 }
 
 // showPlanBesideCompose prints the faults of the files, the plan unless they leave none, and last that Compose has to stop.
-func (d *deployer) showPlanBesideCompose(p *client.Planned) error {
+func (d *deployer) showPlanBesideCompose(p *deployclient.Planned) error {
 	if err := faultsOf(p); err != nil {
 		d.printError(err)
 	}
@@ -92,7 +92,7 @@ func (d *deployer) showPlanBesideCompose(p *client.Planned) error {
 	return errors.New(p.Plan.ComposeMustStop)
 }
 
-func (d *deployer) writePlan(p *client.Planned) error {
+func (d *deployer) writePlan(p *deployclient.Planned) error {
 	markExposures(p)
 	markBuilds(p)
 	if d.format == "json" {

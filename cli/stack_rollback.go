@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
@@ -22,7 +22,7 @@ func newStackRollbackCommand(a *app) *cobra.Command { return newRollbackOf(a, &p
 // newRollbackOf returns the command that rolls a stack back. project locates the stack's files, if it has any here.
 func newRollbackOf(a *app, project *projectFlags) *cobra.Command {
 	data := dataRollbackFlags{project: project}
-	var options client.RollbackOptions
+	var options deployclient.RollbackOptions
 	var waiting waitFlags
 	var number uint64
 	var message string
@@ -79,12 +79,12 @@ changes, and the command lists the choices.`,
 
 // plannedRollback is a revision, the request that restores it, and the plan of that.
 type plannedRollback struct {
-	*client.Revision
-	request *client.Request
+	*deployclient.Revision
+	request *deployclient.Request
 	plan    *skep.StackPlan
 }
 
-func (a *app) planRollback(ctx context.Context, which *skep.ReadStackRevisionRequest, options client.RollbackOptions) (*plannedRollback, error) {
+func (a *app) planRollback(ctx context.Context, which *skep.ReadStackRevisionRequest, options deployclient.RollbackOptions) (*plannedRollback, error) {
 	steps := a.stackClient()
 	revision, err := steps.LoadRevision(ctx, which)
 	if err != nil {
@@ -126,7 +126,7 @@ func (a *app) hasFailedLast(ctx context.Context, stack string) bool {
 
 // rollBack shows the plan, asks, and deploys it.
 func (a *app) rollBack(ctx context.Context, r *plannedRollback, flags deployFlags, yes bool) error {
-	target, omissions := client.RestoredState(r.Number), rollbackOmissions(r.Revision, r.plan)
+	target, omissions := deployclient.RestoredState(r.Number), rollbackOmissions(r.Revision, r.plan)
 	switch {
 	case a.format == "json":
 		if err := a.printPlanJSON(proto.CloneOf(r.plan)); err != nil {
@@ -173,7 +173,7 @@ func (r *plannedRollback) keptSecretWarnings() []string {
 	var warnings []string
 	for _, name := range r.KeptSecrets {
 		warnings = append(warnings, fmt.Sprintf("a rollback does not restore the secret %s, which has changed since %s; "+
-			"to set the old value, put it back into the secret's file or variable, and deploy again with the Compose files of that time", name, client.RestoredState(r.Number)))
+			"to set the old value, put it back into the secret's file or variable, and deploy again with the Compose files of that time", name, deployclient.RestoredState(r.Number)))
 	}
 	return warnings
 }

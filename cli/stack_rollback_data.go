@@ -17,7 +17,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/client"
+	"skep/internal/stack/deploy/deployclient"
 	"skep/internal/sys/escape"
 )
 
@@ -179,7 +179,7 @@ func (w *deployWatch) startDataRollback(
 		return &dataRollbackStream{ClientStreamingClient: stream, confirmed: confirmed, except: except}, err
 	}
 	err := w.await(ctx, func(ctx context.Context) (_ step, err error) {
-		started, err = client.Send(ctx, skep.NewDataRollbacksClient(currentConn{w.conn}), open, r.request, options)
+		started, err = deployclient.Send(ctx, skep.NewDataRollbacksClient(currentConn{w.conn}), open, r.request, options)
 		return step{reached: true}, err
 	})
 	if errors.Is(ctx.Err(), context.Canceled) {
@@ -195,7 +195,7 @@ type dataRollbackStream struct {
 	except    []string
 }
 
-// Send implements the stream that client.Send needs.
+// Send implements the stream that deployclient.Send needs.
 func (s *dataRollbackStream) Send(part *skep.StackPart) error {
 	message := &skep.StartDataRollbackRequest{Part: part}
 	if part.GetOptions() != nil {

@@ -20,7 +20,7 @@ import (
 	"skep/internal/service/directstop"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/sitecheck"
-	"skep/internal/stack/leader"
+	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/sys/backoff"
 	"skep/internal/takeover"
 	"skep/store/loop"
@@ -139,7 +139,7 @@ func (m *Manager) serve(ctx context.Context) error {
 		if err := m.demoteLost(ctx); err != nil {
 			return fmt.Errorf("force a new cluster: %w", err)
 		}
-		if err := leader.CloseDeploys(ctx, m.store); err != nil { // the state directory may be an old copy
+		if err := deployserver.CloseDeploys(ctx, m.store); err != nil { // the state directory may be an old copy
 			return fmt.Errorf("close the deploys: %w", err)
 		}
 		if err := move.Close(ctx, m.store); err != nil {

@@ -23,7 +23,6 @@ import (
 	"skep/internal/health/insight"
 	"skep/internal/health/notify"
 	"skep/internal/images/logins"
-	"skep/internal/images/outdated"
 	"skep/internal/images/shipped/shippedserver"
 	"skep/internal/jobs/oneoff"
 	"skep/internal/jobs/schedule/scheduleserver"
@@ -36,9 +35,10 @@ import (
 	"skep/internal/project/placement"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/sites/sitehold"
-	"skep/internal/stack"
+	"skep/internal/stack/autoupdate/outdated"
 	"skep/internal/stack/ownvolumes"
 	"skep/internal/stack/plan"
+	"skep/internal/stack/stackserver"
 	"skep/internal/takeover"
 	"skep/manager/allocator"
 	"skep/manager/assignments"
@@ -82,7 +82,7 @@ type services struct {
 	network    *netcheck.Server
 	sites      *sitecheck.Server
 	hosts      *firewallserver.Server
-	stacks     *stack.Server
+	stacks     *stackserver.Server
 	inventory  *inventory.Server
 	mover      *move.Mover
 	backups    *backupserver.Leader

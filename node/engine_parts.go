@@ -15,9 +15,9 @@ import (
 	"skep/internal/machine/diskspace/diskspacenode"
 	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
-	"skep/internal/machine/mountinspect"
 	"skep/internal/move/movenode"
 	"skep/internal/network/loopback/loopbacknode"
+	"skep/internal/stack/mountfacts/mountfactsnode"
 )
 
 // engineParts holds the components that act on the paired engine and share its state.
@@ -28,7 +28,7 @@ type engineParts struct {
 	disk      *diskspacenode.Disk
 	tags      *keepertags.Tagger
 	reporter  *inventorynode.Reporter
-	inspector *mountinspect.Inspector
+	inspector *mountfactsnode.Inspector
 	carrier   *anonymousnode.Carrier
 	mover     *movenode.Mover
 	loopback  *loopbacknode.Source
@@ -49,7 +49,7 @@ func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles
 		folders: folders, images: images, disk: disk, tags: tags,
 
 		tasks:     &taskcontainer.Finder{Engine: engine, Kills: kills},
-		inspector: &mountinspect.Inspector{Engine: engine, Folders: folders, Log: log},
+		inspector: &mountfactsnode.Inspector{Engine: engine, Folders: folders, Log: log},
 		carrier:   &anonymousnode.Carrier{Engine: engine},
 		mover:     &movenode.Mover{Engine: engine, Folders: folders, Secrets: secrets},
 		loopback:  &loopbacknode.Source{Engine: engine, EditImages: dir.editLoopbackImages, Log: log},
@@ -68,7 +68,7 @@ type responderDisk struct {
 	*diskspacenode.Disk
 	*keepertags.Tagger
 	*inventorynode.Reporter
-	*mountinspect.Inspector
+	*mountfactsnode.Inspector
 	*hostfolders.Keeper
 	*anonymousnode.Carrier
 }

@@ -26,7 +26,7 @@ import (
 	"skep/internal/jobs/schedule/scheduleserver"
 	"skep/internal/move"
 	"skep/internal/service/directstop"
-	"skep/internal/stack/leader"
+	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/state/pair"
 	"skep/internal/sys/vfs"
 	"skep/raft"
@@ -157,7 +157,7 @@ func (o RestoreOptions) withdrawAccess(ctx context.Context, b *statebackup.Backu
 // long ago, and the original swarm may still be running.
 func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options RestoreOptions) (*store.Snapshot, error) {
 	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
-	for _, end := range []func(context.Context, *store.Store) error{leader.CloseDeploys, move.Close, restore.Close, backupserver.Suspend, directstop.NoteRestore} {
+	for _, end := range []func(context.Context, *store.Store) error{deployserver.CloseDeploys, move.Close, restore.Close, backupserver.Suspend, directstop.NoteRestore} {
 		if err := end(ctx, fork); err != nil {
 			return nil, fmt.Errorf("end the operations that were in progress: %w", err)
 		}

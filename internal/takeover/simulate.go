@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/stack/simulate"
+	"skep/internal/stack/dryrun"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -19,7 +19,7 @@ const maxSteps = 10_000
 
 // elect returns the state after a newly elected Skep leader has acted on s.
 func elect(s *store.Snapshot) (*store.Snapshot, error) {
-	leader := simulate.NewLeader(s, time.Now())
+	leader := dryrun.NewLeader(s, time.Now())
 	defer leader.Close()
 	for range maxSteps {
 		if _, busy, err := leader.Step(); err != nil || !busy {

@@ -16,7 +16,7 @@
 //     it. If one is given up, so are those that have not begun their exchange.
 //   - The data that is replaced stays on the node under another name. An undo is a restore that exchanges the two
 //     again, and the record of a restore lasts as long as its copies.
-//   - A restore that is part of a rollback waits in FETCHING until package leader has stopped the stack and given it the
+//   - A restore that is part of a rollback waits in FETCHING until package deployserver has stopped the stack and given it the
 //     earlier specs. It is planned for those, and loads its dumps with them.
 //   - A dump is loaded in FETCHING, by a one-off task on new volumes. An interrupted load starts again from nothing.
 //

@@ -22,7 +22,7 @@ import (
 	"skep/store/collection"
 )
 
-// This file has the part of the restores in the rollback of a stack with its data. Package leader runs that.
+// This file has the part of the restores in the rollback of a stack with its data. Package deployserver runs that.
 
 // Rollback plans the restores that return the data of a stack to a backup, for the specs of an earlier revision.
 type Rollback struct {

@@ -4,7 +4,7 @@ import (
 	"skep/api"
 	"skep/internal/data/anonymous"
 	"skep/internal/data/imagevolume"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/store"
 )
@@ -17,7 +17,7 @@ func (d *Deployment) keepCarriedVolumes(s *store.Snapshot, old *api.Service, spe
 	if old == nil || !state.FromCompose(spec) {
 		return
 	}
-	for _, before := range object.MountsOf(old.Spec.Task) {
+	for _, before := range lookup.MountsOf(old.Spec.Task) {
 		if !imagevolume.IsCarried(before) {
 			continue
 		}

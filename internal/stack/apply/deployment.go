@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/redact"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/model"
@@ -29,7 +29,7 @@ type Deployment struct {
 
 	// matching holds the versions of each declared secret and config that have the requested
 	// content, oldest first.
-	matching map[object.Key][]object.File
+	matching map[lookup.Key][]lookup.File
 	// Changes holds what the deployment has done so far.
 	Changes []*skep.StackChange
 	// modified holds the names of the services that are left to another client.
@@ -51,7 +51,7 @@ type Deployment struct {
 func NewDeployment(r *Request, over *store.Store, control api.ControlServer) *Deployment {
 	return &Deployment{
 		Request: r, store: over, control: control,
-		matching: map[object.Key][]object.File{}, Shared: map[string]string{}, modified: map[string]bool{},
+		matching: map[lookup.Key][]lookup.File{}, Shared: map[string]string{}, modified: map[string]bool{},
 	}
 }
 
@@ -101,7 +101,7 @@ func (d *Deployment) applySelected(ctx context.Context, response *skep.ApplyStac
 		case err == nil:
 			response.Services = append(response.Services, written)
 		case !errors.Is(err, ErrModified) || !d.yields(name):
-			return object.ErrorOf(store.KindService, name, err)
+			return lookup.ErrorOf(store.KindService, name, err)
 		}
 	}
 	return nil
@@ -130,13 +130,13 @@ func (d *Deployment) Prepare(ctx context.Context, handle func(error) error) erro
 		}
 	}
 	for _, spec := range d.Networks {
-		if err := handle(object.ErrorOf(store.KindNetwork, spec.Annotations.Name, d.network(ctx, spec))); err != nil {
+		if err := handle(lookup.ErrorOf(store.KindNetwork, spec.Annotations.Name, d.network(ctx, spec))); err != nil {
 			return err
 		}
 	}
-	stored := object.VersionsIn(d.store.Read())
+	stored := lookup.VersionsIn(d.store.Read())
 	for _, f := range d.files {
-		if err := handle(object.ErrorOf(f.Kind, f.Name(), d.file(ctx, f, stored[f.Key()]))); err != nil {
+		if err := handle(lookup.ErrorOf(f.Kind, f.Name(), d.file(ctx, f, stored[f.Key()]))); err != nil {
 			return err
 		}
 	}
@@ -145,7 +145,7 @@ func (d *Deployment) Prepare(ctx context.Context, handle func(error) error) erro
 
 // Undeclared returns the stack's services that the request lacks.
 func (d *Deployment) Undeclared() []*api.Service {
-	return slices.DeleteFunc(object.ServicesOf(d.store.Read(), d.Options.Name), func(s *api.Service) bool {
+	return slices.DeleteFunc(lookup.ServicesOf(d.store.Read(), d.Options.Name), func(s *api.Service) bool {
 		return d.Declares(store.KindService, store.NameOf(s))
 	})
 }

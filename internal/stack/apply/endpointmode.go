@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/network/ipvs"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -28,7 +28,7 @@ func (r *Request) SupplyEndpointModes(s *store.Snapshot) error {
 		keepsDirect := wasDirect && (state.SuppliedDNSRR(old.Spec) || noIPVS)
 		switch {
 		case keepsDirect && noIPVS && replicasSharePort(spec):
-			return object.ErrorOf(store.KindService, spec.Annotations.Name, model.Errorf(model.Precondition,
+			return lookup.ErrorOf(store.KindService, spec.Annotations.Name, model.Errorf(model.Precondition,
 				"its replicas can share a published port only through IPVS, which no node has; keep one replica, remove the port, "+
 					"or allow one replica on each node with mode: host"))
 		case replicasSharePort(spec):

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
@@ -21,16 +21,16 @@ import (
 )
 
 // file makes sure that a version with the requested content exists.
-func (d *Deployment) file(ctx context.Context, want object.File, versions []object.File) error {
+func (d *Deployment) file(ctx context.Context, want lookup.File, versions []lookup.File) error {
 	if want.Key().Name != want.Name() {
 		return model.Errorf(model.Invalid, "the label %s is reserved; remove it", state.VersionOfLabel)
 	}
 	// Comparing the content with that of another stack's secret would confirm a guess.
-	foreign := slices.ContainsFunc(versions, func(v object.File) bool { return !d.owns(v.Annotations) })
+	foreign := slices.ContainsFunc(versions, func(v lookup.File) bool { return !d.owns(v.Annotations) })
 	if foreign && rights.From(ctx).Restricted() {
 		return model.Errorf(model.Exists, "it already exists outside this stack; choose another name")
 	}
-	var matching []object.File
+	var matching []lookup.File
 	for _, v := range versions {
 		if v.SameContent(want) {
 			matching = append(matching, v)
@@ -57,8 +57,8 @@ func (d *Deployment) file(ctx context.Context, want object.File, versions []obje
 	return err
 }
 
-func (d *Deployment) createVersion(ctx context.Context, want object.File, versions []object.File) error {
-	if slices.ContainsFunc(versions, func(v object.File) bool { return !d.owns(v.Annotations) }) {
+func (d *Deployment) createVersion(ctx context.Context, want lookup.File, versions []lookup.File) error {
+	if slices.ContainsFunc(versions, func(v lookup.File) bool { return !d.owns(v.Annotations) }) {
 		return model.Errorf(model.Exists, "it already exists outside this stack, with other content; declare it as external, or choose another name")
 	}
 	key := want.Key()
@@ -79,7 +79,7 @@ func (d *Deployment) createVersion(ctx context.Context, want object.File, versio
 		}
 		want = want.Stored(r.Config)
 	}
-	d.matching[key] = []object.File{want}
+	d.matching[key] = []lookup.File{want}
 	change := d.Record(key.Kind, key.Name, skep.StackChange_CREATE)
 	remark.AddWarnings(change, remark.Spec, warnings...)
 	if len(versions) > 0 {
@@ -89,12 +89,12 @@ func (d *Deployment) createVersion(ctx context.Context, want object.File, versio
 }
 
 // freeName returns the name for a version with at least the given number: "NAME.v2".
-func (d *Deployment) freeName(key object.Key, number int) string {
+func (d *Deployment) freeName(key lookup.Key, number int) string {
 	const maxName = 64
 	for ; ; number++ {
 		suffix := ".v" + strconv.Itoa(number)
 		name := key.Name[:min(len(key.Name), maxName-len(suffix))] + suffix
-		if _, taken := object.FileNamed(d.store.Read(), object.Key{Kind: key.Kind, Name: name}); !taken && !d.Declares(key.Kind, name) {
+		if _, taken := lookup.FileNamed(d.store.Read(), lookup.Key{Kind: key.Kind, Name: name}); !taken && !d.Declares(key.Kind, name) {
 			return name
 		}
 	}
@@ -105,19 +105,19 @@ func (d *Deployment) freeName(key object.Key, number int) string {
 func (d *Deployment) Collect(ctx context.Context) error {
 	s := d.store.Read()
 	// Another deploy may have yet to use a version, or return to one.
-	if slices.ContainsFunc(object.DeploysOf(s, d.Options.Name), func(other *skep.StackDeploy) bool {
+	if slices.ContainsFunc(lookup.DeploysOf(s, d.Options.Name), func(other *skep.StackDeploy) bool {
 		return other.Phase == skep.StackDeploy_WRITING && other.Id != d.DeployID
 	}) {
 		return nil
 	}
-	var superseded []object.File
-	for key, versions := range object.VersionsIn(s) {
+	var superseded []lookup.File
+	for key, versions := range lookup.VersionsIn(s) {
 		if d.Options.Rollback && key.Kind == store.KindSecret {
 			continue // a rollback declares none, and no revision could bring one back
 		}
 		for _, v := range versions {
 			wasSent := v.Annotations.GetLabels()[compose.SentFileLabel] != ""
-			current := slices.ContainsFunc(d.matching[key], func(m object.File) bool { return m.ID == v.ID })
+			current := slices.ContainsFunc(d.matching[key], func(m lookup.File) bool { return m.ID == v.ID })
 			collectable := d.declared[key] || wasSent || v.Name() != key.Name
 			if d.owns(v.Annotations) && !current && collectable {
 				superseded = append(superseded, v)
@@ -127,7 +127,7 @@ func (d *Deployment) Collect(ctx context.Context) error {
 	if len(superseded) == 0 {
 		return nil
 	}
-	slices.SortFunc(superseded, func(a, b object.File) int {
+	slices.SortFunc(superseded, func(a, b lookup.File) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Name(), b.Name()))
 	})
 	used := usedFiles(s)
@@ -146,7 +146,7 @@ func (d *Deployment) Collect(ctx context.Context) error {
 			d.Record(v.Kind, v.Name(), skep.StackChange_COLLECT)
 		case kind == model.NotFound, kind == model.Invalid, kind == model.Precondition: // removed or used since the snapshot, or used by a volume
 		default:
-			return object.ErrorOf(v.Kind, v.Name(), err)
+			return lookup.ErrorOf(v.Kind, v.Name(), err)
 		}
 	}
 	return nil
@@ -160,13 +160,13 @@ func usedFiles(s *store.Snapshot) map[string]bool {
 		specs[v.GetSpec().GetTask()], specs[v.GetPreviousSpec().GetTask()] = true, true
 	}
 	for t := range s.Tasks.All() {
-		if _, exists := s.Services.Get(t.ServiceId); object.Live(t) && (exists || t.ServiceId == "") {
+		if _, exists := s.Services.Get(t.ServiceId); lookup.Live(t) && (exists || t.ServiceId == "") {
 			specs[t.GetSpec()] = true
 		}
 	}
 	used := map[string]bool{}
 	for spec := range specs {
-		maps.Insert(used, object.FileIDs(spec))
+		maps.Insert(used, lookup.FileIDs(spec))
 	}
 	return used
 }

@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -19,8 +19,8 @@ func (d *Deployment) keepFolderModes(s *store.Snapshot, old *api.Service, spec *
 	if !state.FromCompose(spec) || d.Options.Rollback {
 		return
 	}
-	deployed := object.MountsOf(old.GetSpec().GetTask())
-	for _, m := range object.MountsOf(spec.GetTask()) {
+	deployed := lookup.MountsOf(old.GetSpec().GetTask())
+	for _, m := range lookup.MountsOf(spec.GetTask()) {
 		if m.GetVolumeOptions() == nil || m.VolumeOptions.Nocopy || !compose.IsFolderVolume(d.Options.Name, m.Source) {
 			continue
 		}

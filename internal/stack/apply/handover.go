@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/project/hostsettings"
 	"skep/internal/service/fit"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
@@ -180,7 +180,7 @@ func nodesRunning(s *store.Snapshot, services []*api.Service) map[string]bool {
 	nodes := map[string]bool{}
 	for _, v := range services {
 		for t := range s.TasksOf(v.Id) {
-			if object.Live(t) && mayRun(s, t) {
+			if lookup.Live(t) && mayRun(s, t) {
 				nodes[t.NodeId] = true
 			}
 		}
@@ -198,7 +198,7 @@ func (d *Deployment) MakeWay(ctx context.Context, service *skep.StackService) (s
 	}
 	name := service.Spec.Annotations.Name
 	if err := d.checkSuccessor(service); err != nil {
-		return nil, object.ErrorOf(store.KindService, name, err)
+		return nil, lookup.ErrorOf(store.KindService, name, err)
 	}
 	for _, h := range d.predecessors(service) {
 		if old, exists := d.store.Read().Services.Get(h.id); exists {
@@ -229,7 +229,7 @@ func (d *Deployment) prunes(s *api.Service) bool {
 	}
 	name := store.NameOf(s)
 	expected, listed := d.Options.Revisions[name]
-	if listed && expected != d.Revision(s) && !object.RolledBack(s) {
+	if listed && expected != d.Revision(s) && !lookup.RolledBack(s) {
 		d.modified[name] = true
 	}
 	return listed && !d.modified[name]
@@ -249,8 +249,8 @@ func (d *Deployment) PruneRest(ctx context.Context, notes ...string) error {
 }
 
 func (d *Deployment) remove(ctx context.Context, s *api.Service, notes ...string) error {
-	if _, err := d.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: s.Id}); object.IgnoreNotFound(err) != nil {
-		return object.ErrorOf(store.KindService, store.NameOf(s), err)
+	if _, err := d.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: s.Id}); lookup.IgnoreNotFound(err) != nil {
+		return lookup.ErrorOf(store.KindService, store.NameOf(s), err)
 	}
 	d.Removed = append(d.Removed, s.Id)
 	remark.AddNotes(d.Record(store.KindService, store.NameOf(s), skep.StackChange_REMOVE), remark.Handover, notes...)

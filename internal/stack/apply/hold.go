@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -23,7 +23,7 @@ const nodeExclusion = "node.id!="
 // holdUnnamedData makes a service wait for the node with its image volumes and absolute folders, unless the files have
 // a policy. It returns the notes about that. old is nil for a new service.
 func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
-	labels, mounts := spec.Annotations.Labels, object.MountsOf(spec.Task)
+	labels, mounts := spec.Annotations.Labels, lookup.MountsOf(spec.Task)
 	if _, hasPolicy := labels[state.LocalDataLabel]; hasPolicy || !state.FromCompose(spec) || model.IsGlobal(spec) {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *
 		return nil
 	}
 	labels[state.LocalDataLabel] = string(state.LocalDataHold)
-	if len(folders) == 0 || isHeld(old.GetSpec()) || !object.HasSeveralMachines(s) {
+	if len(folders) == 0 || isHeld(old.GetSpec()) || !lookup.HasSeveralMachines(s) {
 		return nil
 	}
 	return []string{fmt.Sprintf("it writes to %s, so it stays on one node; a backup saves only the paths in %s",
@@ -63,11 +63,11 @@ func isHeld(spec *api.ServiceSpec) bool {
 // holdsFolder reports whether the source of a bind mount is data of one node. If no node can tell, it counts as that,
 // but only once the tasks change, so that a node which is silent for a while changes no deployed service.
 func (d *Deployment) holdsFolder(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, source string) bool {
-	facts, nodes := d.FactsOf(spec.Annotations.Name), object.EligibleNodes(s, spec.Task)
+	facts, nodes := d.FactsOf(spec.Annotations.Name), lookup.EligibleNodes(s, spec.Task)
 	someNodeSays := func(kind skep.NodePath_Kind) bool {
-		return slices.ContainsFunc(nodes, func(n *api.Node) bool { return object.PathKind(facts, n.GetId(), source) == kind })
+		return slices.ContainsFunc(nodes, func(n *api.Node) bool { return lookup.PathKind(facts, n.GetId(), source) == kind })
 	}
-	wasHeld := isHeld(old.GetSpec()) && object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), source)
+	wasHeld := isHeld(old.GetSpec()) && lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), source)
 	switch {
 	case model.Job(spec) && !d.changesTasks(s, old, spec): // any update makes a job run again
 		return wasHeld
@@ -75,7 +75,7 @@ func (d *Deployment) holdsFolder(s *store.Snapshot, old *api.Service, spec *api.
 		return false
 	case wasHeld, someNodeSays(skep.NodePath_LOCAL_FOLDER):
 		return true
-	case object.MissingOnAll(facts, nodes, source): // a claim would decide where the user has to create it
+	case lookup.MissingOnAll(facts, nodes, source): // a claim would decide where the user has to create it
 		return false
 	}
 	return d.changesTasks(s, old, spec)
@@ -85,7 +85,7 @@ func (d *Deployment) holdsFolder(s *store.Snapshot, old *api.Service, spec *api.
 // all. Its first task would claim such a node, and every later one would fail there. A node stays excluded until it
 // has the paths.
 func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
-	hasBind := slices.ContainsFunc(object.MountsOf(spec.Task), func(m *api.Mount) bool {
+	hasBind := slices.ContainsFunc(lookup.MountsOf(spec.Task), func(m *api.Mount) bool {
 		return claims.KindOf(nil, m).IsHostPath()
 	})
 	claimsItsNode := isHeld(spec) && !model.IsGlobal(spec)
@@ -93,9 +93,9 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 	if !hasBind || !claimsItsNode || !deploysProject {
 		return nil
 	}
-	complete, lacking := nodesByPaths(d.FactsOf(spec.Annotations.Name), object.MountsOf(spec.Task))
+	complete, lacking := nodesByPaths(d.FactsOf(spec.Annotations.Name), lookup.MountsOf(spec.Task))
 	before := old.GetSpec().GetTask().GetPlacement().GetConstraints()
-	nodes := object.EligibleNodes(s, spec.Task)
+	nodes := lookup.EligibleNodes(s, spec.Task)
 	hasAlternative := slices.ContainsFunc(nodes, func(n *api.Node) bool { return complete[n.GetId()] })
 	staysAsItIs := model.Job(spec) && !d.changesTasks(s, old, spec) // any update makes a job run again
 	mayChoose := hasAlternative && len(lacking) > 0 && !staysAsItIs && !isPlaced(s, old, spec)
@@ -120,7 +120,7 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 func nodesByPaths(facts *skep.MountFacts, mounts []*api.Mount) (complete map[string]bool, lacking map[string]string) {
 	complete, lacking = map[string]bool{}, map[string]string{}
 	for _, p := range facts.GetPaths() {
-		if p.Kind == skep.NodePath_MISSING && object.MountsSource(mounts, p.Path) {
+		if p.Kind == skep.NodePath_MISSING && lookup.MountsSource(mounts, p.Path) {
 			lacking[p.NodeId] = p.Path
 		}
 		complete[p.NodeId] = lacking[p.NodeId] == ""
@@ -130,7 +130,7 @@ func nodesByPaths(facts *skep.MountFacts, mounts []*api.Mount) (complete map[str
 
 // isPlaced reports whether a service runs, or has claimed a node. old may be nil.
 func isPlaced(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) bool {
-	return len(object.RunningTasks(s, old)) > 0 || slices.ContainsFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
+	return len(lookup.RunningTasks(s, old)) > 0 || slices.ContainsFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
 		return c.Service == spec.Annotations.Name && claims.StateOf(c).Places()
 	})
 }

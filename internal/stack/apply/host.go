@@ -14,7 +14,7 @@ import (
 	"skep/internal/project/hostsettings"
 	"skep/internal/project/placement"
 	"skep/internal/service/pin"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -42,7 +42,7 @@ func (r *Request) PinHostServices(s *store.Snapshot) {
 // networkGroup returns a service with those that use the same network, including the deployed ones that the request leaves out.
 func (r *Request) networkGroup(s *store.Snapshot, service *skep.StackService) []*skep.StackService {
 	all := slices.Clone(r.Services)
-	for _, v := range object.ServicesOf(s, r.Options.Name) {
+	for _, v := range lookup.ServicesOf(s, r.Options.Name) {
 		stays := !r.Options.Prune || slices.Contains(r.Options.InactiveServices, store.NameOf(v))
 		if stays && !r.Declares(store.KindService, store.NameOf(v)) {
 			all = append(all, &skep.StackService{Spec: v.Spec})
@@ -110,7 +110,7 @@ func ranks(advantages ...bool) []int {
 }
 
 func lacksPath(service *skep.StackService, n *api.Node) bool {
-	_, lacking := nodesByPaths(service.MountFacts, object.MountsOf(service.Spec.Task))
+	_, lacking := nodesByPaths(service.MountFacts, lookup.MountsOf(service.Spec.Task))
 	return lacking[n.GetId()] != ""
 }
 
@@ -120,7 +120,7 @@ func livesOn(s *store.Snapshot, spec *api.ServiceSpec, n *api.Node) bool {
 	if pinned := pin.Node(old.GetSpec().GetTask()); pinned != "" {
 		return pinned == n.GetId()
 	}
-	return slices.ContainsFunc(object.RunningTasks(s, old), func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
+	return slices.ContainsFunc(lookup.RunningTasks(s, old), func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
 }
 
 // hostObstacle says why a service cannot be pinned to n, or returns "". It continues a sentence about the node. A

@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/internal/data/claims"
 	"skep/internal/data/volumedefs"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -17,8 +17,8 @@ import (
 // The guard refuses only that user's later writes.
 func (d *Deployment) checkForeignWriters(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) error {
 	before := old.GetSpec().GetTask()
-	for _, m := range object.MountsOf(spec.Task) {
-		checkedBefore := state.HasPrivilegedSettings(before) && object.MountsSource(object.MountsOf(before), m.Source)
+	for _, m := range lookup.MountsOf(spec.Task) {
+		checkedBefore := state.HasPrivilegedSettings(before) && lookup.MountsSource(lookup.MountsOf(before), m.Source)
 		if checkedBefore || m.Source == "" || !claims.KindOf(nil, m).IsData() {
 			continue
 		}
@@ -87,7 +87,7 @@ func (h hostData) userWritingThrough(spec *api.ServiceSpec) string {
 }
 
 func (h hostData) writtenBy(spec *api.ServiceSpec) bool {
-	return slices.ContainsFunc(object.MountsOf(spec.GetTask()), func(m *api.Mount) bool {
+	return slices.ContainsFunc(lookup.MountsOf(spec.GetTask()), func(m *api.Mount) bool {
 		return volumedefs.MayChange(m) && volumedefs.Overlap(h.snapshot, h.spec, h.mount, spec, m)
 	})
 }

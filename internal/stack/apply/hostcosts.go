@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/mounts"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/store"
@@ -19,7 +19,7 @@ import (
 func (d *Deployment) noteHostCosts(s *store.Snapshot, spec *api.ServiceSpec, nodes []string, change *skep.StackChange) {
 	h := state.HostSettingsOf(spec.Task)
 	var costs []string
-	if object.HasSeveralMachines(s) {
+	if lookup.HasSeveralMachines(s) {
 		where := "runs only on " + strings.Join(nodes, " and ")
 		if len(spec.GetEndpoint().GetPorts()) > 0 {
 			where += ", with its ports open only there"

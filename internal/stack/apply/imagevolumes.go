@@ -15,7 +15,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/data/mounts"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/model"
@@ -31,7 +31,7 @@ func (d *Deployment) keepImageVolumes(s *store.Snapshot, old *api.Service, spec 
 	if !state.FromCompose(spec) || spec.GetTask().GetContainer() == nil {
 		return
 	}
-	for _, m := range object.MountsOf(old.GetSpec().GetTask()) {
+	for _, m := range lookup.MountsOf(old.GetSpec().GetTask()) {
 		isFree := imagevolume.Is(store.NameOf(old), m) && imagevolume.Fits(spec, m.Target)
 		if isFree && d.keepsImageVolume(s, old, spec, m) {
 			imagevolume.Set(spec, imagevolume.Renewed(m, d.RenewalOf(spec.Annotations.Name)))
@@ -94,7 +94,7 @@ func (d *Deployment) unservedPaths(s *store.Snapshot, old *api.Service, spec *ap
 
 // awaitsRun reports whether spec is that of a job which is about to run anyway, so that a change causes no further run.
 func (d *Deployment) awaitsRun(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) bool {
-	if !model.Job(spec) || slices.ContainsFunc(slices.Collect(s.TasksOf(old.GetId())), object.Live) {
+	if !model.Job(spec) || slices.ContainsFunc(slices.Collect(s.TasksOf(old.GetId())), lookup.Live) {
 		return false
 	}
 	return state.Scheduled(spec) || slices.Contains(d.Options.Reruns, spec.Annotations.Name)
@@ -145,7 +145,7 @@ func preventOverlap(declared, spec *api.ServiceSpec) []string {
 	if !anonymous.Overlaps(spec) {
 		return nil
 	}
-	for _, m := range object.MountsOf(spec.Task) {
+	for _, m := range lookup.MountsOf(spec.Task) {
 		isUnnamed := imagevolume.Fits(declared, m.Target) && !imagevolume.IsCarried(m)
 		if isUnnamed && imagevolume.HasData(spec.Annotations.Name, m) {
 			state.SetStopFirst(spec)
@@ -169,7 +169,7 @@ func (d *Deployment) builtMount(s *store.Snapshot, old *api.Service, spec *api.S
 
 // acceptedCodePaths returns the paths that the deployment marks as code.
 func (d *Deployment) acceptedCodePaths(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (targets []string) {
-	for _, m := range object.MountsOf(spec.Task) {
+	for _, m := range lookup.MountsOf(spec.Task) {
 		if d.acceptsAsCode(s, old, spec, m) {
 			targets = append(targets, path.Clean(m.Target))
 		}
@@ -235,7 +235,7 @@ func runsInParallel(spec *api.ServiceSpec) bool {
 
 // replacedVolumeNotes names the image volumes of old, which may be nil, that give way to later ones.
 func (d *Deployment) replacedVolumeNotes(old *api.Service, spec *api.ServiceSpec) (notes []string) {
-	for _, before := range object.MountsOf(old.GetSpec().GetTask()) {
+	for _, before := range lookup.MountsOf(old.GetSpec().GetTask()) {
 		m := anonymous.MountAt(spec.Task, before.Target)
 		if !imagevolume.Is(spec.Annotations.Name, m) || !imagevolume.Replaces(m, before.Source) {
 			continue
@@ -267,7 +267,7 @@ func (d *Deployment) changesTasks(s *store.Snapshot, old *api.Service, spec *api
 	}
 	stays := func(t *api.Task) bool {
 		n, _ := s.Nodes.Get(t.NodeId)
-		return object.Live(t) && !model.Outdated(merged, t, n)
+		return lookup.Live(t) && !model.Outdated(merged, t, n)
 	}
 	return !model.Job(spec) && !slices.ContainsFunc(slices.Collect(s.TasksOf(old.Id)), stays)
 }

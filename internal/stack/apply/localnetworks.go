@@ -10,7 +10,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/project/hostsettings"
 	"skep/internal/service/pin"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
@@ -154,7 +154,7 @@ func (d *Deployment) checkStillLocal(s *store.Snapshot, spec *api.ServiceSpec) e
 			_, joined := state.LocalNetworkOf(v.GetSpec().GetTask(), name)
 			return joined
 		}
-		if !slices.ContainsFunc(object.ServicesOf(s, d.Options.Name), joins) {
+		if !slices.ContainsFunc(lookup.ServicesOf(s, d.Options.Name), joins) {
 			return model.Errorf(model.Precondition, "the revision has %s as a local network, but that is now a network of the swarm; "+
 				"choose a later revision, or deploy the earlier files with 'swarmctl up'", name)
 		}

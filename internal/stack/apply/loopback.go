@@ -16,7 +16,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/project/compose"
 	"skep/internal/service/pin"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -152,7 +152,7 @@ func isActive(n *api.Node) bool {
 
 // dataNodes returns the nodes that have claimed the volumes of a spec, or else those that report one.
 func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
-	mounts, index := slices.DeleteFunc(slices.Clone(object.MountsOf(spec.Task)), func(m *api.Mount) bool {
+	mounts, index := slices.DeleteFunc(slices.Clone(lookup.MountsOf(spec.Task)), func(m *api.Mount) bool {
 		return m.Type != api.Mount_BIND && !claims.IsLocalVolume(m)
 	}), claims.NewIndex(s)
 	var own, shared, reported []string
@@ -160,7 +160,7 @@ func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
 		switch {
 		case claims.StateOf(c).Places() && c.Service == spec.Annotations.Name && anonymous.IsClaim(c): // spec lacks its mount
 			own = append(own, index.CopyOf(s, c).NodeID())
-		case !claims.StateOf(c).Places() || !object.MountsSource(mounts, c.Volume):
+		case !claims.StateOf(c).Places() || !lookup.MountsSource(mounts, c.Volume):
 		case c.Service == spec.Annotations.Name:
 			own = append(own, index.CopyOf(s, c).NodeID())
 		default:

@@ -14,7 +14,7 @@ import (
 	"skep/internal/project/compose"
 	"skep/internal/project/placement"
 	"skep/internal/service/pin"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -69,13 +69,13 @@ func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (
 	if !state.FromCompose(service.Spec) || len(service.GetMountFacts().GetPaths()) == 0 {
 		return nil
 	}
-	eligible := object.EligibleNodes(s, service.Spec.Task)
-	for _, m := range object.MountsOf(service.Spec.Task) {
-		isFolder := claims.KindOf(nil, m) == claims.Folder || object.MayCreateTemporary(service, m)
+	eligible := lookup.EligibleNodes(s, service.Spec.Task)
+	for _, m := range lookup.MountsOf(service.Spec.Task) {
+		isFolder := claims.KindOf(nil, m) == claims.Folder || lookup.MayCreateTemporary(service, m)
 		if !isFolder || r.WaitsForPath(s, service, m.Source) {
 			continue
 		}
-		if object.MissingOnAll(service.MountFacts, eligible, m.Source) || r.isMissingOnItsMachine(s, service, m) {
+		if lookup.MissingOnAll(service.MountFacts, eligible, m.Source) || r.isMissingOnItsMachine(s, service, m) {
 			missing = append(missing, m)
 		}
 	}
@@ -86,7 +86,7 @@ func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (
 // that no other machine has it, even while that one is drained or down.
 func (r *Request) WaitsForPath(s *store.Snapshot, service *skep.StackService, source string) bool {
 	old, isDeployed := s.Services.Named(service.Spec.Annotations.Name)
-	if !isDeployed || !placement.IsSingle(service.Spec) || !object.MountsSource(object.MountsOf(old.Spec.Task), source) {
+	if !isDeployed || !placement.IsSingle(service.Spec) || !lookup.MountsSource(lookup.MountsOf(old.Spec.Task), source) {
 		return false
 	}
 	n := r.Swarm(s).MachineOf(old)
@@ -94,7 +94,7 @@ func (r *Request) WaitsForPath(s *store.Snapshot, service *skep.StackService, so
 	if n == nil || isReleased || !model.MeetsConstraints(n, service.Spec.Task.GetPlacement()) {
 		return false
 	}
-	return object.PathKind(service.MountFacts, n.Id, source) != skep.NodePath_MISSING
+	return lookup.PathKind(service.MountFacts, n.Id, source) != skep.NodePath_MISSING
 }
 
 // nodeWithPath returns a node that has reported the source of a mount, or nil.
@@ -134,10 +134,10 @@ func (r *Request) isMissingOnItsMachine(s *store.Snapshot, service *skep.StackSe
 	if n == nil || !model.MeetsConstraints(n, service.Spec.Task.GetPlacement()) {
 		return false
 	}
-	if nodeWithPath(s, service, m) != nil && !object.MountsSource(object.MountsOf(old.Spec.Task), m.Source) {
+	if nodeWithPath(s, service, m) != nil && !lookup.MountsSource(lookup.MountsOf(old.Spec.Task), m.Source) {
 		return false
 	}
-	return object.PathKind(service.MountFacts, n.Id, m.Source) == skep.NodePath_MISSING
+	return lookup.PathKind(service.MountFacts, n.Id, m.Source) == skep.NodePath_MISSING
 }
 
 func (r *Request) assumeCreated(f MissingFolder) {
@@ -174,7 +174,7 @@ func (r *Request) nodeForFolder(s *store.Snapshot, service *skep.StackService, m
 		return atHome[0]
 	case len(atHome) > 1:
 		return nil
-	case machines.IsNew && !machines.Requested() && !object.MissingOnAll(service.MountFacts, candidates, m.Source):
+	case machines.IsNew && !machines.Requested() && !lookup.MissingOnAll(service.MountFacts, candidates, m.Source):
 		return nil // a node that is drained or down may have the folder
 	default:
 		return machines.For(spec)
@@ -183,7 +183,7 @@ func (r *Request) nodeForFolder(s *store.Snapshot, service *skep.StackService, m
 
 // folderObstacle says why a deploy must not create a folder, or returns "".
 func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFolder, restricted bool) string {
-	prospect := object.ProspectOf(service.MountFacts, f.Node.GetId(), f.Mount.Source)
+	prospect := lookup.ProspectOf(service.MountFacts, f.Node.GetId(), f.Mount.Source)
 	underCompose := composeSource(s, service.Spec, f)
 	switch claim := earlierData(s, service.Spec, f); {
 	case restricted:
@@ -216,14 +216,14 @@ func folderObstacle(s *store.Snapshot, service *skep.StackService, f MissingFold
 
 func hadSource(s *store.Snapshot, f MissingFolder) bool {
 	old, _ := s.Services.Named(f.Service)
-	return slices.ContainsFunc(object.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
+	return slices.ContainsFunc(lookup.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
 		return path.Clean(m.Source) == path.Clean(f.Mount.Source) && path.Clean(m.Target) == path.Clean(f.Mount.Target)
 	})
 }
 
 func hadMountAt(s *store.Snapshot, f MissingFolder) bool {
 	old, _ := s.Services.Named(f.Service)
-	return slices.ContainsFunc(object.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
+	return slices.ContainsFunc(lookup.MountsOf(old.GetSpec().GetTask()), func(m *api.Mount) bool {
 		return path.Clean(m.Target) == path.Clean(f.Mount.Target)
 	})
 }
@@ -255,7 +255,7 @@ func earlierData(s *store.Snapshot, spec *api.ServiceSpec, f MissingFolder) *ske
 		if claims.Within(c.Volume, f.Mount.Source) {
 			return c
 		}
-		if isDeployed || c.Service != f.Service || object.MountsSource(object.MountsOf(spec.Task), c.Source) {
+		if isDeployed || c.Service != f.Service || lookup.MountsSource(lookup.MountsOf(spec.Task), c.Source) {
 			continue
 		}
 		if last := mounts.LastSources(s, c); len(last) == 0 || slices.Contains(last, c.Source) {

@@ -4,7 +4,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/service/completion"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
@@ -36,7 +36,7 @@ func (d *Deployment) SkipsOneShot(s *skep.StackService) bool {
 
 // runsAgain reports whether a one-shot service would go on running the spec that it has.
 func runsAgain(s *store.Snapshot, v *api.Service) bool {
-	status := object.Convergence(s, v)
+	status := lookup.Convergence(s, v)
 	policy := v.GetSpec().GetTask().GetRestart()
 	restarts := policy == nil || policy.Condition != api.RestartPolicy_NONE
 	return restarts && status.Completed < status.Desired
@@ -61,7 +61,7 @@ func abandonsRun(s *store.Snapshot, job *api.Service, spec *api.ServiceSpec) boo
 	if !record.RunsJobSpec() || !record.ReturnsWith(spec) {
 		return false
 	}
-	status := object.Convergence(s, job)
+	status := lookup.Convergence(s, job)
 	return status.Completed+status.GivenUp < status.Desired
 }
 

@@ -11,7 +11,7 @@ import (
 	"skep/internal/data/imagevolume"
 	"skep/internal/service/stopdelay"
 	"skep/internal/sites/site"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -141,7 +141,7 @@ func overlapObstacle(s *store.Snapshot, spec *api.ServiceSpec, image *skep.Image
 	if data := writtenData(spec); data != "" {
 		return fmt.Sprintf("it writes to %.200s", data)
 	}
-	for _, m := range object.MountsOf(spec.Task) {
+	for _, m := range lookup.MountsOf(spec.Task) {
 		if imagevolume.IsTemporary(m.Source) {
 			return fmt.Sprintf("two tasks would share %.200s", m.Target)
 		}
@@ -166,7 +166,7 @@ func onlyPortsPreventOverlap(s *store.Snapshot, spec *api.ServiceSpec, image *sk
 
 // writtenData returns the target of the first mount in which a service can write data, or "".
 func writtenData(spec *api.ServiceSpec) string {
-	for _, m := range object.MountsOf(spec.GetTask()) {
+	for _, m := range lookup.MountsOf(spec.GetTask()) {
 		if claims.WritesData(&api.Service{Spec: spec}, m) {
 			return m.Target
 		}

@@ -9,7 +9,7 @@ import (
 	"skep/internal/access/featuregate"
 	"skep/internal/project/hostsettings"
 	"skep/internal/project/placement"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -42,7 +42,7 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 		}
 		old, _ := s.Services.Named(spec.Annotations.Name)
 		if err := r.supplyModesOf(s, service, old.GetSpec(), reliedOn); err != nil {
-			return object.ErrorOf(store.KindService, spec.Annotations.Name, err)
+			return lookup.ErrorOf(store.KindService, spec.Annotations.Name, err)
 		}
 	}
 	return nil
@@ -119,11 +119,11 @@ func PortsByID(mode api.PortConfig_PublishMode, specs ...*api.ServiceSpec) map[P
 
 // meshPortsInUse returns the stack's ports in the routing mesh, if visitors may arrive there through another machine.
 func (r *Request) meshPortsInUse(s *store.Snapshot) map[PortID]*api.PortConfig {
-	if !object.HasSeveralMachines(s) {
+	if !lookup.HasSeveralMachines(s) {
 		return nil
 	}
 	var specs []*api.ServiceSpec
-	for _, svc := range object.ServicesOf(s, r.Options.Name) {
+	for _, svc := range lookup.ServicesOf(s, r.Options.Name) {
 		specs = append(specs, svc.Spec)
 	}
 	return PortsByID(api.PortConfig_INGRESS, specs...)
@@ -263,7 +263,7 @@ func (d *Deployment) openRepeatedTargets(s *store.Snapshot, service *skep.StackS
 	}
 	state.SetHostSettings(spec.Task.GetContainer(), state.HostSettings{Expose: repeated})
 	spec.Endpoint.Mode = api.EndpointSpec_DNSRR
-	nodes := object.EligibleNodes(s, spec.Task)
+	nodes := lookup.EligibleNodes(s, spec.Task)
 	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n *api.Node) bool { return pair.MachineOf(s.Nodes.Get, n).Paired() }) {
 		return refuse("that needs " + string(state.NeedSwarmd))
 	}

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/internal/data/claims"
 	"skep/internal/sites/site"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -25,11 +25,11 @@ type resolver struct {
 
 // resolve sets the IDs of the networks, secrets and configs in task. current may be nil.
 func (d *Deployment) resolve(s *store.Snapshot, task, current *api.TaskSpec) error {
-	r := resolver{Deployment: d, snapshot: s, inUse: maps.Collect(object.FileIDs(current))}
+	r := resolver{Deployment: d, snapshot: s, inUse: maps.Collect(lookup.FileIDs(current))}
 	for _, a := range task.GetNetworks() {
 		a.Target = r.network(a.Target)
 	}
-	if err := object.BindFiles(task, r.file); err != nil {
+	if err := lookup.BindFiles(task, r.file); err != nil {
 		return err
 	}
 	return errors.Join(r.missing...)
@@ -45,7 +45,7 @@ func (r *resolver) notFound(kind store.Kind, name string) {
 		err = model.Errorf(model.Invalid, "it was not found; start a proxy with 'swarmctl proxy init', "+
 			"or create the network for your own proxy with 'swarmctl network create %s'", name)
 	}
-	r.missing = append(r.missing, object.ErrorOf(kind, name, err))
+	r.missing = append(r.missing, lookup.ErrorOf(kind, name, err))
 }
 
 func (r *resolver) network(name string) string {
@@ -55,7 +55,7 @@ func (r *resolver) network(name string) string {
 	}
 	if !ok {
 		if err := onlyABridge(r.snapshot, name); err != nil {
-			r.missing = append(r.missing, object.ErrorOf(store.KindNetwork, name, err))
+			r.missing = append(r.missing, lookup.ErrorOf(store.KindNetwork, name, err))
 		} else {
 			r.notFound(store.KindNetwork, name)
 		}
@@ -66,13 +66,13 @@ func (r *resolver) network(name string) string {
 // file returns the ID and name of the version to use. Several can have the requested content after
 // docker stack deploy recreated a collected first version; the service then keeps the one it has.
 func (r *resolver) file(kind store.Kind, name string) (id, version string) {
-	matching := r.matching[object.Key{Kind: kind, Name: name}]
+	matching := r.matching[lookup.Key{Kind: kind, Name: name}]
 	for i, v := range matching {
 		if r.inUse[v.ID] || i == len(matching)-1 {
 			return v.ID, v.Name()
 		}
 	}
-	external, ok := object.FileNamed(r.snapshot, object.Key{Kind: kind, Name: name})
+	external, ok := lookup.FileNamed(r.snapshot, lookup.Key{Kind: kind, Name: name})
 	if !ok {
 		r.notFound(kind, name)
 	}

@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -19,11 +19,11 @@ type Request struct {
 	// Parts holds the objects as they were sent, and the next fields the same by kind.
 	Parts    []*skep.StackPart
 	Networks []*api.NetworkSpec
-	files    []object.File
+	files    []lookup.File
 	Services []*skep.StackService
 	// MissingFolders is the result of DecideMissingFolders.
 	MissingFolders []MissingFolder
-	declared       map[object.Key]bool
+	declared       map[lookup.Key]bool
 	// byName holds the Services by name.
 	byName map[string]*skep.StackService
 	// absentDevices holds, by service, what LeaveOutAbsentDevices has removed.
@@ -33,7 +33,7 @@ type Request struct {
 // NewRequest returns a stack without objects.
 func NewRequest(options *skep.StackOptions) *Request {
 	return &Request{
-		Options: options, declared: map[object.Key]bool{}, byName: map[string]*skep.StackService{}, absentDevices: map[string][]state.Need{},
+		Options: options, declared: map[lookup.Key]bool{}, byName: map[string]*skep.StackService{}, absentDevices: map[string][]state.Need{},
 	}
 }
 
@@ -93,10 +93,10 @@ func (r *Request) Add(part *skep.StackPart) error {
 		r.Networks = append(r.Networks, p.Network)
 	case *skep.StackPart_Secret:
 		kind, annotations = store.KindSecret, p.Secret.GetAnnotations()
-		r.files = append(r.files, object.SecretFile(p.Secret))
+		r.files = append(r.files, lookup.SecretFile(p.Secret))
 	case *skep.StackPart_Config:
 		kind, annotations = store.KindConfig, p.Config.GetAnnotations()
-		r.files = append(r.files, object.ConfigFile(p.Config))
+		r.files = append(r.files, lookup.ConfigFile(p.Config))
 	case *skep.StackPart_Service:
 		kind, annotations = store.KindService, p.Service.GetSpec().GetAnnotations()
 		r.Services = append(r.Services, p.Service)
@@ -107,7 +107,7 @@ func (r *Request) Add(part *skep.StackPart) error {
 	default:
 		return model.Errorf(model.Invalid, "unexpected part of a stack: send a network, secret, config or service after the options")
 	}
-	key := object.Key{Kind: kind, Name: annotations.GetName()}
+	key := lookup.Key{Kind: kind, Name: annotations.GetName()}
 	switch {
 	case !r.owns(annotations):
 		return model.Errorf(model.Invalid, "%s %.80q does not belong to stack %.80q: set its label %s", kind, key.Name, r.Options.Name, model.StackLabel)
@@ -119,7 +119,7 @@ func (r *Request) Add(part *skep.StackPart) error {
 }
 
 // owns reports whether an object with these annotations belongs to the stack.
-func (r *Request) owns(a *api.Annotations) bool { return object.Belongs(a, r.Options.Name) }
+func (r *Request) owns(a *api.Annotations) bool { return lookup.Belongs(a, r.Options.Name) }
 
 // hasFinalSpecs reports whether the specs have been deployed before, and so have all the defaults that they are to get.
 func (r *Request) hasFinalSpecs() bool { return r.Options.Rollback || r.Options.Unattended }
@@ -145,5 +145,5 @@ func (r *Request) FactsOf(service string) *skep.MountFacts { return r.byName[ser
 
 // Declares reports whether the stack has an object.
 func (r *Request) Declares(kind store.Kind, name string) bool {
-	return r.declared[object.Key{Kind: kind, Name: name}]
+	return r.declared[lookup.Key{Kind: kind, Name: name}]
 }

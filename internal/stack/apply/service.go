@@ -18,7 +18,7 @@ import (
 	"skep/internal/service/completion"
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
@@ -207,7 +207,7 @@ func (d *Deployment) restartsAsPlanned(s *store.Snapshot, old *api.Service, name
 		return false
 	}
 	followsDependency := slices.ContainsFunc(d.byName[name].GetDependsOn(), (*skep.StackDependency).GetRestart)
-	return followsDependency || len(object.MovedUnder(s, old, d.FactsOf(name))) > 0
+	return followsDependency || len(lookup.MovedUnder(s, old, d.FactsOf(name))) > 0
 }
 
 // sortPorts orders a container's ports as the docker CLI 29 does. An update that changes no port keeps
@@ -270,7 +270,7 @@ func actionFor(s *store.Snapshot, old *api.Service, fields []*skep.FieldChange) 
 	if slices.ContainsFunc(fields, func(f *skep.FieldChange) bool { return f.Path != credentialsPath }) {
 		return skep.StackChange_UPDATE
 	}
-	switch status := object.Convergence(s, old); {
+	switch status := lookup.Convergence(s, old); {
 	case status.Completed > 0 && status.Completed == status.Desired:
 		return skep.StackChange_NONE // a fresh login must not repeat a migration
 	case status.State == skep.ServiceConvergence_FAILED && status.Running == 0:
@@ -290,7 +290,7 @@ func unresolvedFailure(s *store.Snapshot, old *api.Service, action skep.StackCha
 	if action != skep.StackChange_NONE {
 		return nil
 	}
-	status := object.Convergence(s, old)
+	status := lookup.Convergence(s, old)
 	if status.State != skep.ServiceConvergence_FAILED {
 		return nil
 	}
@@ -329,8 +329,8 @@ func (d *Deployment) checkRevisions(selected map[string]bool) error {
 		expected, ok := d.Options.Revisions[name]
 		current, _ := s.Services.Named(name)
 		// A deploy reports a rollback, with its cause, when it waits for the service.
-		if ok && !selected[name] && !object.RolledBack(current) && expected != d.Revision(current) && !d.yields(name) {
-			return object.ErrorOf(store.KindService, name, ErrModified)
+		if ok && !selected[name] && !lookup.RolledBack(current) && expected != d.Revision(current) && !d.yields(name) {
+			return lookup.ErrorOf(store.KindService, name, ErrModified)
 		}
 	}
 	return nil
@@ -339,5 +339,5 @@ func (d *Deployment) checkRevisions(selected map[string]bool) error {
 // outlivesRollback reports whether a service that the files change is still to be written, although an update that was
 // in progress when they were planned has been rolled back since.
 func (d *Deployment) outlivesRollback(v *api.Service) bool {
-	return object.RolledBack(v) && v.PreviousSpec == nil && !slices.Contains(d.Options.Yielding, store.NameOf(v))
+	return lookup.RolledBack(v) && v.PreviousSpec == nil && !slices.Contains(d.Options.Yielding, store.NameOf(v))
 }

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/store"
@@ -30,7 +30,7 @@ func (d *Deployment) supplyStartPeriod(s *store.Snapshot, old *api.Service, spec
 
 func needsStartPeriod(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) bool {
 	killed := slices.ContainsFunc(slices.Collect(s.TasksOf(old.GetId())), state.Unhealthy)
-	if killed && object.Convergence(s, old).State != skep.ServiceConvergence_CONVERGED {
+	if killed && lookup.Convergence(s, old).State != skep.ServiceConvergence_CONVERGED {
 		return true
 	}
 	hadOwnCheck := old.GetSpec().GetTask().GetContainer().GetHealthcheck() != nil

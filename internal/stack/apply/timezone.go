@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/project/placement"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/store"
@@ -18,11 +18,11 @@ const timezoneFile = "/etc/timezone"
 // dropMissingTimezone removes the mount of timezoneFile from a project's service if a node that would need the file
 // lacks it. It returns the notes about that. old is nil for a new service.
 func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
-	if !state.FromCompose(spec) || !object.MountsSource(object.MountsOf(spec.Task), timezoneFile) {
+	if !state.FromCompose(spec) || !lookup.MountsSource(lookup.MountsOf(spec.Task), timezoneFile) {
 		return nil
 	}
-	facts, running := d.FactsOf(spec.Annotations.Name), object.RunningTasks(s, old)
-	hadMount := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), timezoneFile)
+	facts, running := d.FactsOf(spec.Annotations.Name), lookup.RunningTasks(s, old)
+	hadMount := lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), timezoneFile)
 	isPlaced := len(running) > 0
 	var machine *api.Node
 	if placement.IsSingle(old.GetSpec()) {
@@ -30,7 +30,7 @@ func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, sp
 		isPlaced = isPlaced || machine != nil
 	}
 	needsDrop := func(n *api.Node) bool {
-		kind := object.PathKind(facts, n.GetId(), timezoneFile)
+		kind := lookup.PathKind(facts, n.GetId(), timezoneFile)
 		runsThere := n == machine || slices.ContainsFunc(running, func(t *api.Task) bool { return t.GetNodeId() == n.GetId() })
 		switch {
 		case hadMount && isPlaced && !runsThere && old.GetSpec().GetGlobal() == nil: // a new node changes no service
@@ -42,7 +42,7 @@ func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, sp
 		}
 		return kind == skep.NodePath_MISSING
 	}
-	nodes := object.EligibleNodes(s, spec.Task)
+	nodes := lookup.EligibleNodes(s, spec.Task)
 	i := slices.IndexFunc(nodes, needsDrop)
 	if i < 0 {
 		return nil

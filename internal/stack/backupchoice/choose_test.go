@@ -19,7 +19,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -123,7 +123,7 @@ func (p *past) deploy(r *skep.StackRevision, words []string) {
 		r.Outcome = skep.StackRevision_FAILED
 	}
 	content := &skep.StackContent{}
-	for _, v := range object.ServicesOf(p.Store.Read(), "shop") {
+	for _, v := range lookup.ServicesOf(p.Store.Read(), "shop") {
 		v = proto.CloneOf(v)
 		image, variable, _ := strings.Cut(words[0], "+")
 		v.Spec.Task.GetContainer().Image = image

@@ -13,7 +13,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/data/claims"
 	"skep/internal/stack/history"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/store"
 )
 
@@ -24,13 +24,13 @@ import (
 func (c *chooser) writtenMounts() map[string]bool {
 	sources := map[string]bool{}
 	add := func(spec *api.ServiceSpec, ofTarget bool) {
-		for _, m := range object.MountsOf(spec.GetTask()) {
+		for _, m := range lookup.MountsOf(spec.GetTask()) {
 			if m.Source != "" && claims.WritesData(&api.Service{Spec: spec}, m) {
 				sources[path.Clean(m.Source)] = ofTarget
 			}
 		}
 	}
-	for _, v := range object.ServicesOf(c.s, c.request.Stack) {
+	for _, v := range lookup.ServicesOf(c.s, c.request.Stack) {
 		add(v.Spec, false)
 	}
 	for _, service := range c.target.Services {
@@ -86,7 +86,7 @@ func JobsToRemove(s *store.Snapshot, stack string, number uint64, savedAt time.T
 	content, _ := history.ReadAllRevisions(s, stack).Content(number) // nil if it is no longer kept
 	for _, service := range content.GetServices() {
 		v, exists := s.Services.Named(service.Spec.Annotations.Name)
-		if !exists || !object.Belongs(v.Spec.Annotations, stack) || !history.RunsOnce(content, service) {
+		if !exists || !lookup.Belongs(v.Spec.Annotations, stack) || !history.RunsOnce(content, service) {
 			continue
 		}
 		ranSince := slices.ContainsFunc(slices.Collect(s.TasksOf(v.Id)), func(t *api.Task) bool {

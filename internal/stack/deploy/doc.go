@@ -27,7 +27,7 @@
 //
 //   - A service is changed if the files alter it. A run also writes and watches the unchanged ones. Such a write does
 //     nothing, except to restart a service that has failed.
-//   - A guest is a service that uses the network of another, its owner. Package leader adds the guests that worked to
+//   - A guest is a service that uses the network of another, its owner. Package deployserver adds the guests that worked to
 //     the undo of their owner, even if the deploy did not change them.
 //   - A client is a caller of the API.
 //   - An undo spares a service whose new image may have converted its data, by leaving it that image. sparing.go chooses

@@ -8,8 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/stack/object"
-	"skep/internal/stack/simulate"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -27,7 +26,7 @@ type Run struct {
 	// Before is the state at the start, and Store its fork.
 	Before *store.Snapshot
 	Store  *store.Store
-	leader *simulate.Leader
+	leader *Leader
 	// Close releases the fork.
 	Close func()
 
@@ -48,7 +47,7 @@ type followed struct {
 
 // New forks a state. The caller must close the result.
 func New(from *store.Snapshot, now time.Time) *Run {
-	leader := simulate.NewLeader(from, now)
+	leader := NewLeader(from, now)
 	s := &Run{Before: from, leader: leader, Store: leader.Store, followed: map[string]*followed{}}
 	stop := s.Store.Observe(s)
 	s.Close = func() { stop(); leader.Close() }
@@ -140,9 +139,9 @@ func (s *Run) runAgents() error {
 				return nil
 			}
 			if t.GetStatus().GetState() < api.TaskState_ASSIGNED {
-				if _, existed := s.Before.Tasks.Get(id); existed && !object.Live(t) {
+				if _, existed := s.Before.Tasks.Get(id); existed && !lookup.Live(t) {
 					delete(service.unplaced, id)
-				} else if object.Live(t) && t.GetStatus().GetErr() != "" {
+				} else if lookup.Live(t) && t.GetStatus().GetErr() != "" {
 					service.unplaced[id] = t.Status.Err
 				}
 				return nil

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/redact"
 	"skep/internal/data/mounts"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/store"
@@ -27,8 +27,8 @@ func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackServ
 		if config, isID := s.Configs.Get(name); isID && kind == store.KindConfig { // of a credential spec
 			name = store.NameOf(config)
 		}
-		switch f, _ := object.FileNamed(s, object.Key{Kind: kind, Name: name}); {
-		case !object.Belongs(f.Annotations, stack):
+		switch f, _ := lookup.FileNamed(s, lookup.Key{Kind: kind, Name: name}); {
+		case !lookup.Belongs(f.Annotations, stack):
 		case kind == store.KindSecret:
 			content.SecretNames[name] = f.Key().Name
 		default:
@@ -36,7 +36,7 @@ func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackServ
 		}
 		return name, name
 	}
-	for _, v := range object.ServicesOf(s, stack) {
+	for _, v := range lookup.ServicesOf(s, stack) {
 		service := proto.CloneOf(cmp.Or(instead[store.NameOf(v)], &skep.StackService{Spec: v.Spec}))
 		service.MountFacts, service.KeptImage = nil, nil
 		if service.Mounts != nil {
@@ -53,12 +53,12 @@ func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackServ
 		for _, a := range task.Networks {
 			if n, ok := s.Networks.Get(a.Target); ok {
 				a.Target = store.NameOf(n)
-				if object.Belongs(n.GetSpec().GetAnnotations(), stack) {
+				if lookup.Belongs(n.GetSpec().GetAnnotations(), stack) {
 					networks[a.Target] = n.Spec
 				}
 			}
 		}
-		if err := object.BindFiles(task, byName); err != nil {
+		if err := lookup.BindFiles(task, byName); err != nil {
 			return nil, err
 		}
 		content.Services = append(content.Services, service)
@@ -82,13 +82,13 @@ func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) 
 		changes = append(changes, &skep.StackChange{Kind: kind.String(), Name: name, Action: action})
 		return changes[len(changes)-1]
 	}
-	versions, names := map[string]object.File{}, map[string]bool{}
+	versions, names := map[string]lookup.File{}, map[string]bool{}
 	for _, c := range before.GetConfigs() {
-		f := object.ConfigFile(c)
+		f := lookup.ConfigFile(c)
 		versions[f.Name()], names[f.Key().Name] = f, true
 	}
 	for _, c := range after.Configs {
-		if f := object.ConfigFile(c); !names[f.Key().Name] {
+		if f := lookup.ConfigFile(c); !names[f.Key().Name] {
 			add(f.Kind, f.Key().Name, skep.StackChange_CREATE)
 		} else if old, ok := versions[f.Name()]; !ok || !old.SameContent(f) {
 			add(f.Kind, f.Key().Name, skep.StackChange_UPDATE).Version = f.Name()
@@ -129,8 +129,8 @@ func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) 
 // withFileIDs returns a copy of a captured spec that refers to the secrets and configs that still exist.
 func withFileIDs(s *store.Snapshot, spec *api.ServiceSpec) *api.ServiceSpec {
 	spec = proto.CloneOf(spec)
-	_ = object.BindFiles(spec.GetTask(), func(kind store.Kind, name string) (string, string) { // capture has decoded it
-		f, _ := object.FileNamed(s, object.Key{Kind: kind, Name: name})
+	_ = lookup.BindFiles(spec.GetTask(), func(kind store.Kind, name string) (string, string) { // capture has decoded it
+		f, _ := lookup.FileNamed(s, lookup.Key{Kind: kind, Name: name})
 		return f.ID, name
 	})
 	return spec
@@ -168,11 +168,11 @@ func restoringParts(s *store.Snapshot, content *skep.StackContent, exactSecrets 
 	// A request has one content per name. Further versions of a config keep the names that they had.
 	configNames, declared := map[string]string{}, map[string]bool{}
 	for _, c := range content.Configs {
-		f := object.ConfigFile(c)
+		f := lookup.ConfigFile(c)
 		name := f.Key().Name
 		if declared[name] {
 			name = f.Name()
-			if stored, exists := object.FileNamed(s, object.Key{Kind: f.Kind, Name: name}); exists && stored.SameContent(f) {
+			if stored, exists := lookup.FileNamed(s, lookup.Key{Kind: f.Kind, Name: name}); exists && stored.SameContent(f) {
 				continue
 			}
 		}
@@ -180,15 +180,15 @@ func restoringParts(s *store.Snapshot, content *skep.StackContent, exactSecrets 
 		f.Annotations = state.AsFirstVersion(f.Annotations, name)
 		parts = append(parts, &skep.StackPart{Part: &skep.StackPart_Config{Config: f.ConfigSpec()}})
 	}
-	versions := object.VersionsIn(s)
+	versions := lookup.VersionsIn(s)
 	for _, service := range content.Services {
 		current, _ := s.Services.Named(service.Spec.Annotations.Name)
-		err := object.BindFiles(service.Spec.Task, func(kind store.Kind, name string) (string, string) {
+		err := lookup.BindFiles(service.Spec.Task, func(kind store.Kind, name string) (string, string) {
 			if kind == store.KindConfig {
 				name = cmp.Or(configNames[name], name)
 			} else if !exactSecrets {
 				first := content.SecretNames[name] // "" for an external secret
-				name = cmp.Or(currentVersion(s, current, versions[object.Key{Kind: kind, Name: first}]), first, name)
+				name = cmp.Or(currentVersion(s, current, versions[lookup.Key{Kind: kind, Name: first}]), first, name)
 			}
 			return name, name
 		})
@@ -202,8 +202,8 @@ func restoringParts(s *store.Snapshot, content *skep.StackContent, exactSecrets 
 
 // currentVersion returns the name of the version of a secret that service uses, or else of the newest
 // that any service uses, or else of the newest. It is "" if there is none. service may be nil.
-func currentVersion(s *store.Snapshot, service *api.Service, versions []object.File) string {
-	own := maps.Collect(object.FileIDs(service.GetSpec().GetTask()))
+func currentVersion(s *store.Snapshot, service *api.Service, versions []lookup.File) string {
+	own := maps.Collect(lookup.FileIDs(service.GetSpec().GetTask()))
 	var newest, used string
 	for _, v := range versions {
 		if own[v.ID] {

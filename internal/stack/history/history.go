@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/model"
 	"skep/store"
@@ -71,7 +71,7 @@ func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision
 			outcome = skep.StackRevision_UNFINISHED
 			continue
 		}
-		status := object.Convergence(h.snapshot, v)
+		status := lookup.Convergence(h.snapshot, v)
 		failed := status.State == skep.ServiceConvergence_FAILED ||
 			status.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED
 		if failed && !v.GetMeta().GetUpdatedAt().AsTime().Before(began) {
@@ -208,7 +208,7 @@ func (h history) target(number uint64) (*skep.StackRevision, error) {
 
 // isRunning reports whether the leader has yet to decide the outcome of a revision.
 func isRunning(s *store.Snapshot, stack string, number uint64) bool {
-	return number != 0 && slices.ContainsFunc(object.DeploysOf(s, stack), func(d *skep.StackDeploy) bool {
+	return number != 0 && slices.ContainsFunc(lookup.DeploysOf(s, stack), func(d *skep.StackDeploy) bool {
 		return d.Revision == number && !deploy.Decided(d)
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -65,7 +65,7 @@ func imageOf(spec *api.TaskSpec) string {
 }
 
 func hasData(s *store.Snapshot, stack string) bool {
-	return slices.ContainsFunc(object.ServicesOf(s, stack), func(v *api.Service) bool {
+	return slices.ContainsFunc(lookup.ServicesOf(s, stack), func(v *api.Service) bool {
 		return claims.WritesLastingData(v, claims.FirstTask(v))
 	})
 }
@@ -101,7 +101,7 @@ func (h history) newerData(now time.Time) *skep.NewerData {
 	}
 	images := h.images()
 	var found *skep.NewerData
-	for _, v := range object.ServicesOf(h.snapshot, h.stack) {
+	for _, v := range lookup.ServicesOf(h.snapshot, h.stack) {
 		if d := h.newerDataOf(v, images); d.GetRevision() > found.GetRevision() {
 			found = d
 		}
@@ -135,7 +135,7 @@ func (h history) mayHaveRun(r *skep.StackRevision, v *api.Service, image string)
 	if r.Outcome == skep.StackRevision_SUCCEEDED {
 		return true
 	}
-	for _, d := range object.FileDeploysOf(h.snapshot, h.stack) {
+	for _, d := range lookup.FileDeploysOf(h.snapshot, h.stack) {
 		if service := deploy.ServiceOf(d, store.NameOf(v)); d.Id == r.RecordId && service != nil && !service.Written {
 			return false
 		}

@@ -12,7 +12,7 @@ import (
 	"skep/internal/access/rights"
 	"skep/internal/service/depends"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/model"
 	"skep/store"
 	"skep/store/revision"
@@ -125,7 +125,7 @@ func (h history) keepOrder(content *skep.StackContent, written map[string]*skep.
 // been deployed since.
 func (h history) endsWithRollback() bool {
 	rolledBack := func(v *api.Service) bool { return revision.RolledBackSince(h.snapshot, h.stack, v) }
-	return revision.Undone(h.revisions) != nil || slices.ContainsFunc(object.ServicesOf(h.snapshot, h.stack), rolledBack)
+	return revision.Undone(h.revisions) != nil || slices.ContainsFunc(lookup.ServicesOf(h.snapshot, h.stack), rolledBack)
 }
 
 // acceptsImage reports whether a deploy keeps an image that a service has got without one. Until a revision has that image,

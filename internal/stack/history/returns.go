@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -226,7 +226,7 @@ func (all Revisions) RunsLaterVersion(number uint64) bool {
 	if newest == 0 || all.isReturn(len(all.revisions)-1) || all.SameSpecs(newest, number) {
 		return false
 	}
-	for _, v := range object.ServicesOf(all.snapshot, all.stack) {
+	for _, v := range lookup.ServicesOf(all.snapshot, all.stack) {
 		if !HasTasksOf(all.snapshot, all.stack, newest, v) || model.UpdateUnfinished(v, all.snapshot.TasksOf(v.Id), all.snapshot.Nodes.Get) {
 			return false
 		}

@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/images/imagechoice"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/store"
 	"skep/store/revision"
 )
@@ -26,12 +26,12 @@ func (h history) noteUnpinnedImages(ctx context.Context, in *store.Store) error 
 // unpinnedImages returns what each service without a digest runs, as far as its nodes know that to come from a registry.
 func (h history) unpinnedImages() (images []*skep.ImageUse) {
 	reports := claims.NewIndex(h.snapshot)
-	for _, v := range object.ServicesOf(h.snapshot, h.stack) {
+	for _, v := range lookup.ServicesOf(h.snapshot, h.stack) {
 		if strings.Contains(imageOf(v.Spec.Task), "@") {
 			continue
 		}
 		image := &skep.ImageUse{Service: store.NameOf(v), Tag: imageOf(v.Spec.Task)}
-		for _, n := range object.NodesOf(h.snapshot, v) {
+		for _, n := range lookup.NodesOf(h.snapshot, v) {
 			for _, use := range reports.Inventory(n.Id).GetReport().GetImageUses() {
 				isOfService := use.Service == image.Service && !use.Compose && imagechoice.SameTag(use.Tag, image.Tag)
 				if isOfService && !use.MayBeLocal {

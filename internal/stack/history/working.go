@@ -11,7 +11,7 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/sites/site"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/specdiff"
 	"skep/model"
 	"skep/store"
@@ -43,7 +43,7 @@ func isReleased(s *store.Snapshot, stack string, v *api.Service) bool {
 
 // HasWorked reports whether a stack has a state that is worth returning to.
 func HasWorked(s *store.Snapshot, stack string) bool {
-	if len(object.ServicesOf(s, stack)) == 0 {
+	if len(lookup.ServicesOf(s, stack)) == 0 {
 		return false
 	}
 	h := readHistory(s, stack, false)
@@ -61,7 +61,7 @@ func (h history) worked(i int) bool {
 	if h.revisions[i].Outcome != skep.StackRevision_SUCCEEDED || h.changesOnlyIdleServices(i) {
 		return false
 	}
-	for _, d := range slices.Backward(object.FileDeploysOf(h.snapshot, h.stack)) {
+	for _, d := range slices.Backward(lookup.FileDeploysOf(h.snapshot, h.stack)) {
 		if d.Revision == h.revisions[i].Number && len(d.CheckedSites) > 0 {
 			return slices.ContainsFunc(d.CheckedSites, func(st *skep.CheckedSite) bool {
 				return st.Result != skep.CheckedSite_TOLERATED || site.RecoveredFrom(h.snapshot, d, st.Service, st.Host)
@@ -98,7 +98,7 @@ func (h history) workingContent(now time.Time) (*skep.StackContent, error) {
 		order[service.Spec.Annotations.Name] = service.DependsOn
 	}
 	working := map[string]*skep.StackService{}
-	for _, v := range object.ServicesOf(h.snapshot, h.stack) {
+	for _, v := range lookup.ServicesOf(h.snapshot, h.stack) {
 		name := store.NameOf(v)
 		working[name] = &skep.StackService{Spec: Observe(h.snapshot, h.stack, v, now).WorkingSpec(), DependsOn: order[name]}
 	}

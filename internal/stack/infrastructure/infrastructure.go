@@ -11,7 +11,7 @@ import (
 	"skep/internal/service/stopdelay"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/site"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/store"
 	"skep/store/collection"
@@ -19,7 +19,7 @@ import (
 
 // Of names the proxies and the backups' storage in a stack, with their helpers.
 func Of(s *store.Snapshot, stack string, order depends.Graph) (names []string) {
-	for _, v := range object.ServicesOf(s, stack) {
+	for _, v := range lookup.ServicesOf(s, stack) {
 		name := store.NameOf(v)
 		if storesBackups(s, v.Spec) {
 			names = append(names, order.WithDependencies([]string{name})...)
@@ -46,7 +46,7 @@ func isSharedProxy(s *store.Snapshot, v *api.Service, stack string) bool {
 	}
 	isOwn := func(network string) bool { return slices.Contains(site.Networks(s, v), network) }
 	for other := range s.Services.All() {
-		if !object.Belongs(other.Spec.GetAnnotations(), stack) && slices.ContainsFunc(site.Networks(s, other), isOwn) {
+		if !lookup.Belongs(other.Spec.GetAnnotations(), stack) && slices.ContainsFunc(site.Networks(s, other), isOwn) {
 			return true
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/mounts"
 	"skep/internal/data/volumedefs"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/version"
@@ -82,7 +82,7 @@ func (f *finder) collectForeign() {
 			f.foreign = append(f.foreign, mounts.ExternalSources(svc.Spec)...)
 			continue
 		}
-		for _, m := range object.MountsOf(svc.Spec.GetTask()) {
+		for _, m := range lookup.MountsOf(svc.Spec.GetTask()) {
 			if volumedefs.Named(m) {
 				f.foreign = append(f.foreign, volumedefs.Names(f.s, svc.Spec, m)...)
 			}

@@ -5,7 +5,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/model"
 	"skep/store"
 )
@@ -35,7 +35,7 @@ func (s *Server) DeleteStackVolume(ctx context.Context, r *skep.DeleteStackVolum
 	if err != nil {
 		return nil, err
 	}
-	if len(object.ServicesOf(current, r.GetStack())) > 0 {
+	if len(lookup.ServicesOf(current, r.GetStack())) > 0 {
 		return nil, model.Errorf(model.Precondition, "stack %.80s has services: remove them first", r.GetStack())
 	}
 	own, _ := find(current, r.GetStack())

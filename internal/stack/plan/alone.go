@@ -14,7 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/manager/controlapi"
 	"skep/model"
@@ -78,7 +78,7 @@ func standIns(r *apply.Request) []store.Object {
 				objects = append(objects, network(a.Target))
 			}
 		}
-		_ = object.BindFiles(proto.CloneOf(spec.GetTask()), func(kind store.Kind, name string) (id, version string) { // the deploy reports an error
+		_ = lookup.BindFiles(proto.CloneOf(spec.GetTask()), func(kind store.Kind, name string) (id, version string) { // the deploy reports an error
 			switch annotations := (&api.Annotations{Name: name}); {
 			case r.Declares(kind, name):
 			case kind == store.KindSecret:

@@ -13,7 +13,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/images/thirdparty"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/store"
@@ -68,10 +68,10 @@ func noteLastBackup(caller *rights.Caller, r *apply.Request, p *Prediction, now 
 // isChanging reports whether a deploy or an unattended update of a stack is running. A new deploy may be the fix for the
 // running change, so the new deploy requires no backup.
 func isChanging(s *store.Snapshot, stack string) bool {
-	if u := object.UpdateOf(s, stack); u != nil && u.Phase != skep.UnattendedUpdate_ENDED {
+	if u := lookup.UpdateOf(s, stack); u != nil && u.Phase != skep.UnattendedUpdate_ENDED {
 		return true
 	}
-	return slices.ContainsFunc(object.FileDeploysOf(s, stack), func(d *skep.StackDeploy) bool { return d.Phase != skep.StackDeploy_ENDED })
+	return slices.ContainsFunc(lookup.FileDeploysOf(s, stack), func(d *skep.StackDeploy) bool { return d.Phase != skep.StackDeploy_ENDED })
 }
 
 // wantsOptionalBackup reports whether "swarmctl up" tries a backup that is not required. For example, a new WordPress

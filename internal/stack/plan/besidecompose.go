@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/images/imagechoice"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
 	"skep/model"
@@ -51,13 +51,13 @@ func (s *Planner) CheckStart(ctx context.Context, specs []*api.ServiceSpec) erro
 	for _, svc := range started {
 		for _, note := range sim.writerNotes(svc) {
 			if note.refuses {
-				return object.ErrorOf(store.KindService, store.NameOf(svc), model.Errorf(model.Precondition, "%s", note.text))
+				return lookup.ErrorOf(store.KindService, store.NameOf(svc), model.Errorf(model.Precondition, "%s", note.text))
 			}
 		}
 	}
 	for _, svc := range started {
 		if err := checkImageOfStart(before, svc.Id); err != nil {
-			return object.ErrorOf(store.KindService, store.NameOf(svc), err)
+			return lookup.ErrorOf(store.KindService, store.NameOf(svc), err)
 		}
 	}
 	return nil
@@ -128,7 +128,7 @@ func (s *simulation) writerNotes(svc *api.Service) (notes []volumeNote) {
 		case claims.ComposeWrites, claims.ComposeSharesVolume:
 			notes = append(notes, s.secondWriter(f))
 		case claims.ComposeSharesFolder:
-			if !object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), f.Data) {
+			if !lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), f.Data) {
 				notes = append(notes, s.secondWriter(f))
 			}
 		default: // see stoppedWriterNotes, duplicateNotes and copiesUnderOtherName

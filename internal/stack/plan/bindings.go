@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/store"
 )
@@ -91,7 +91,7 @@ func (b binding) entryOn(address string) string {
 // newBindings returns, by service name, the ports that a deployment opens and that no service of the stack had before.
 func newBindings(p *Prediction) map[string][]binding {
 	had := map[portNumber][]binding{}
-	for _, svc := range object.ServicesOf(p.Before, p.Plan.Stack) {
+	for _, svc := range lookup.ServicesOf(p.Before, p.Plan.Stack) {
 		for _, b := range bindingsOf(svc.GetSpec()) {
 			had[b.portNumber] = append(had[b.portNumber], b)
 		}

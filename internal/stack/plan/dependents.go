@@ -6,7 +6,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/service/depends"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 )
 
@@ -27,7 +27,7 @@ func dueRestarts(r *apply.Request, p *Prediction, remounts []string) []string {
 			replaced = append(replaced, name)
 		}
 	}
-	return order.RestartedWith(replaced, func(name string) bool { return object.KeepsRunning(p.Before, name) })
+	return order.RestartedWith(replaced, func(name string) bool { return lookup.KeepsRunning(p.Before, name) })
 }
 
 // explainRestarts adds the reason for the restart of the named services to the plan.

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
@@ -45,7 +45,7 @@ type dryDeployment struct {
 func (s *Planner) newDryDeployment(r *apply.Request, before *store.Snapshot, needRoom []string) *dryDeployment {
 	sim := newSimulation(before, s.Now())
 	return &dryDeployment{
-		Deployment: s.NewDeployment(r, sim.Store), sim: sim, problems: problems{seen: map[object.Key]bool{}},
+		Deployment: s.NewDeployment(r, sim.Store), sim: sim, problems: problems{seen: map[lookup.Key]bool{}},
 		needRoom: needRoom, written: map[string]*api.Service{}, planned: map[string]*skep.StackService{},
 		secondCopies: map[string][]loss{}, uncarried: map[string][]endingVolume{},
 	}
@@ -212,7 +212,7 @@ func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService
 func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error {
 	name := s.Spec.Annotations.Name
 	if err := d.checkPortsOfOrphans(s); err != nil {
-		return d.problems.add(object.ErrorOf(store.KindService, name, err))
+		return d.problems.add(lookup.ErrorOf(store.KindService, name, err))
 	}
 	v, err := d.Service(ctx, s.Spec)
 	if v != nil {
@@ -223,7 +223,7 @@ func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error 
 	if err == nil && !d.Options.Rollback { // a rollback waits for no completion
 		err = d.checkWaits(s)
 	}
-	return d.problems.add(object.ErrorOf(store.KindService, name, err))
+	return d.problems.add(lookup.ErrorOf(store.KindService, name, err))
 }
 
 // checkWaits returns an error if the deploy would wait in vain for s, or for one of its dependencies.

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/stack/dryrun"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
@@ -60,7 +60,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service, on
 	filled := map[string]bool{} // slots with a new task
 	for t := range after.TasksOf(service.Id) {
 		old, _ := after.Tasks.Get(state.StagedFor(t))
-		if _, existed := s.Before.Tasks.Get(t.Id); !existed && written != nil && (old == nil || !object.Live(old)) {
+		if _, existed := s.Before.Tasks.Get(t.Id); !existed && written != nil && (old == nil || !lookup.Live(old)) {
 			filled[slotName(service, t)] = true
 		}
 	}
@@ -68,7 +68,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service, on
 	var replaced []*api.Task
 	for _, t := range slices.SortedFunc(s.Before.TasksOf(service.Id), bySlot) {
 		now, _ := after.Tasks.Get(t.Id)
-		if !object.Live(t) || model.Wanted(now.GetDesiredState()) || model.EndedByItself(now) {
+		if !lookup.Live(t) || model.Wanted(now.GetDesiredState()) || model.EndedByItself(now) {
 			continue
 		}
 		task := &skep.PlannedTask{Id: t.Id, Name: slotName(service, t), NodeId: t.NodeId}
@@ -120,7 +120,7 @@ func failureCause(status *api.UpdateStatus) string {
 // pullWarnings warns if a live task of svc stops before the image of its replacement has been pulled.
 func (s *simulation) pullWarnings(svc *api.Service) []string {
 	for t := range s.Store.Read().TasksOf(svc.GetId()) {
-		if old, existed := s.Before.Tasks.Get(t.Id); existed && object.Live(old) && state.StopOf(t).Manner == state.Unprepared {
+		if old, existed := s.Before.Tasks.Get(t.Id); existed && lookup.Live(old) && state.StopOf(t).Manner == state.Unprepared {
 			return []string{"the old task stops before the new image is pulled, because it holds an address or a cluster " +
 				"volume that its replacement needs, or trades places with another service: the pull counts as downtime"}
 		}

@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/imagevolume"
 	"skep/internal/data/mounts"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/store"
 )
@@ -58,11 +58,11 @@ func (d *dryDeployment) mountChanges(old, written *api.Service) []mountChange {
 			claimed = append(claimed, c)
 		}
 	}
-	mounts := object.MountsOf(written.GetSpec().GetTask())
+	mounts := lookup.MountsOf(written.GetSpec().GetTask())
 	var found []mountChange
 	for _, c := range claimed {
 		before, after := dataOf(old, c.Slot), dataOf(written, c.Slot)
-		stillMounted := slices.Contains(after, c.Source) || object.MountsSource(mounts, c.Source)
+		stillMounted := slices.Contains(after, c.Source) || lookup.MountsSource(mounts, c.Source)
 		if stillMounted || old != nil && !slices.Contains(before, c.Source) {
 			continue
 		}
@@ -97,7 +97,7 @@ func (d *dryDeployment) wasSuperseded(c *skep.VolumeClaim, source string) bool {
 // newSources returns the volumes and folders that could replace the data of c. That is the mount at the same target if
 // that mount is new, and otherwise all new mounts except image volumes.
 func (d *dryDeployment) newSources(old, written *api.Service, c *skep.VolumeClaim) []string {
-	deployed, mounts := object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(written.GetSpec().GetTask())
+	deployed, mounts := lookup.MountsOf(old.GetSpec().GetTask()), lookup.MountsOf(written.GetSpec().GetTask())
 	sources := dataOf(written, c.Slot)
 	for _, m := range mounts { // without a policy, a bind mount is no local data
 		if !m.Readonly && claims.KindOf(written, m) == claims.Folder && !slices.Contains(sources, m.Source) {
@@ -105,7 +105,7 @@ func (d *dryDeployment) newSources(old, written *api.Service, c *skep.VolumeClai
 		}
 	}
 	had := dataOf(old, c.Slot)
-	sources = slices.DeleteFunc(sources, func(source string) bool { return slices.Contains(had, source) || object.MountsSource(deployed, source) })
+	sources = slices.DeleteFunc(sources, func(source string) bool { return slices.Contains(had, source) || lookup.MountsSource(deployed, source) })
 	if old == nil {
 		return sources
 	}
@@ -135,7 +135,7 @@ func (d *dryDeployment) mayHaveData(svc *api.Service, source string, c *skep.Vol
 	if compose.IsFolderVolume(d.Options.Name, source) {
 		return false
 	}
-	return d.sim.hasVolume(source) || slices.ContainsFunc(object.MountsOf(svc.GetSpec().GetTask()), func(m *api.Mount) bool {
+	return d.sim.hasVolume(source) || slices.ContainsFunc(lookup.MountsOf(svc.GetSpec().GetTask()), func(m *api.Mount) bool {
 		return m.Source == source && (isExternal(svc, m) || len(m.GetVolumeOptions().GetDriverConfig().GetOptions()) > 0)
 	})
 }
@@ -202,21 +202,21 @@ func (d *dryDeployment) mountChangeWarnings(declared *skep.StackService, old, wr
 // ./app and ./app/uploads are two volumes, and the user removes the second mount. Under Compose the uploads would still be
 // visible through ./app, but here they would disappear.
 func (d *dryDeployment) abandonedInnerFolders(old, written *api.Service) []loss {
-	stack, mounts := d.Options.Name, object.MountsOf(written.GetSpec().GetTask())
-	deployed := object.MountsOf(old.GetSpec().GetTask())
+	stack, mounts := d.Options.Name, lookup.MountsOf(written.GetSpec().GetTask())
+	deployed := lookup.MountsOf(old.GetSpec().GetTask())
 	var losses []loss
 	for _, c := range d.sim.claimsBefore() {
 		outer := slices.IndexFunc(mounts, func(m *api.Mount) bool { return compose.IsInnerFolder(stack, c.Volume, m.Source) })
-		if outer < 0 || object.MountsSource(mounts, c.Volume) || !claims.StateOf(c).Places() {
+		if outer < 0 || lookup.MountsSource(mounts, c.Volume) || !claims.StateOf(c).Places() {
 			continue
 		}
-		if object.MountsSource(deployed, mounts[outer].Source) && !object.MountsSource(deployed, c.Volume) {
+		if lookup.MountsSource(deployed, mounts[outer].Source) && !lookup.MountsSource(deployed, c.Volume) {
 			continue // an earlier deploy has already removed the inner mount
 		}
 		uses := func(other *api.Service) bool {
-			return object.MountsSource(object.MountsOf(other.GetSpec().GetTask()), c.Volume)
+			return lookup.MountsSource(lookup.MountsOf(other.GetSpec().GetTask()), c.Volume)
 		}
-		if c.Service == store.NameOf(written) || !slices.ContainsFunc(object.ServicesOf(d.sim.Store.Read(), stack), uses) {
+		if c.Service == store.NameOf(written) || !slices.ContainsFunc(lookup.ServicesOf(d.sim.Store.Read(), stack), uses) {
 			losses = append(losses, loss{name: c.Volume, text: fmt.Sprintf("it would mount %s and abandon the inner folder in %s on %s; "+
 				"to keep it, keep the mount of that folder", claims.DataName(mounts[outer].Source), claims.DataName(c.Volume), c.Hostname)})
 		}

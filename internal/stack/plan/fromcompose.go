@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
@@ -33,8 +33,8 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 	old, _ := s.Before.Services.Named(store.NameOf(svc))
 	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 	var notes []volumeNote
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
-		if object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source) {
+	for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
+		if lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), m.Source) {
 			continue
 		}
 		if startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source); !startsEmpty {

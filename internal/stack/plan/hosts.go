@@ -11,7 +11,7 @@ import (
 	"skep/internal/access/redact"
 	"skep/internal/access/rights"
 	"skep/internal/sites/site"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/model"
 	"skep/store"
@@ -89,7 +89,7 @@ func warnOfDroppedHosts(p *Prediction) {
 		dropped := slices.DeleteFunc(site.Names(before), func(host string) bool {
 			host = strings.ToLower(host)
 			hasIt := func(svc *api.Service) bool { return hasHomePage(svc, host) }
-			losesHomePage := hasIt(before) && !slices.ContainsFunc(object.ServicesOf(p.After, p.Plan.Stack), hasIt)
+			losesHomePage := hasIt(before) && !slices.ContainsFunc(lookup.ServicesOf(p.After, p.Plan.Stack), hasIt)
 			return kept[host] && !losesHomePage
 		})
 		if len(dropped) > 0 {

@@ -5,7 +5,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/service/fit"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -40,7 +40,7 @@ func runsOn(s *store.Snapshot, service string, n *api.Node) bool {
 		return false
 	}
 	for t := range s.TasksOf(svc.Id) {
-		if t.NodeId == n.Id && object.Live(t) {
+		if t.NodeId == n.Id && lookup.Live(t) {
 			return true
 		}
 	}

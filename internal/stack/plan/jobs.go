@@ -10,7 +10,7 @@ import (
 	"skep/internal/project/compose"
 	"skep/internal/service/completion"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
@@ -101,7 +101,7 @@ func (j jobReview) skippedRun(name string) (completedAt time.Time, skipped bool)
 		return completedAt, record.SucceededWith(j.services[name].Spec)
 	}
 	// The job is unchanged. Its last success counts even if a rollback has given it another spec since.
-	running := record.RunsJobSpec() && slices.ContainsFunc(slices.Collect(j.Before.TasksOf(old.Id)), object.Live)
+	running := record.RunsJobSpec() && slices.ContainsFunc(slices.Collect(j.Before.TasksOf(old.Id)), lookup.Live)
 	return completedAt, !running
 }
 
@@ -129,9 +129,9 @@ func (j jobReview) newVolume(name string, visited map[string]bool) string {
 	}
 	visited[name] = true
 	old, _ := j.Before.Services.Named(name)
-	for _, m := range object.MountsOf(j.services[name].Spec.GetTask()) {
+	for _, m := range lookup.MountsOf(j.services[name].Spec.GetTask()) {
 		holdsData := isNamedVolume(m) || !m.Readonly && claims.KindOf(nil, m) == claims.Folder
-		mounted := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source)
+		mounted := lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), m.Source)
 		if holdsData && !imagevolume.IsDisposable(m.Source) && (!mounted || j.getsFirstClaim(name, m.Source)) {
 			return m.Source
 		}
@@ -156,7 +156,7 @@ func (j jobReview) getsFirstClaim(service, volume string) bool {
 // reason may no longer be visible: for example, that deploy added a volume to the database and then failed, so the volume
 // is not new any more.
 func (j jobReview) hasPendingRerun(name string, completedAt time.Time) bool {
-	deploys := object.FileDeploysOf(j.Before, j.stack)
+	deploys := lookup.FileDeploysOf(j.Before, j.stack)
 	if len(deploys) == 0 {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -70,7 +70,7 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 // service has only one replica. Otherwise it returns "".
 func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Task) string {
 	for old := range s.Before.TasksInSlot(svc.GetId(), t.Slot) {
-		if t.Slot == 0 || !object.Live(old) || old.GetStatus().GetState() != api.TaskState_RUNNING {
+		if t.Slot == 0 || !lookup.Live(old) || old.GetStatus().GetState() != api.TaskState_RUNNING {
 			continue
 		}
 		n, _ := s.Before.Nodes.Get(old.NodeId)

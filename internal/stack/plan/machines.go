@@ -10,7 +10,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/project/placement"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -23,7 +23,7 @@ const maxNamedServices = 3
 
 // describeMachines says where a project will run, if the swarm has a choice.
 func describeMachines(r *apply.Request, p *Prediction) {
-	if p.After == nil || !r.IsProject() || !object.HasSeveralMachines(p.Before) {
+	if p.After == nil || !r.IsProject() || !lookup.HasSeveralMachines(p.Before) {
 		return
 	}
 	stack := r.Options.Name
@@ -34,7 +34,7 @@ func describeMachines(r *apply.Request, p *Prediction) {
 	}
 	requested, isRequested := p.After.Nodes.Get(r.Options.NodeId)
 	isElsewhere := func(m *skep.ServiceMachine) bool { return m.NodeId != requested.GetId() }
-	switch isNew := len(object.ServicesOf(p.Before, stack)) == 0; {
+	switch isNew := len(lookup.ServicesOf(p.Before, stack)) == 0; {
 	case isNew && isRequested:
 		remark.AddToStack(p.Plan, remark.Remark{Code: remark.Machine, Severity: remark.Note, Text: stack + " will run on " + nameMachines(p.After, machines)})
 	case isNew:

@@ -13,7 +13,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
@@ -58,7 +58,7 @@ func (d *dryDeployment) dependencyMayCreate(f apply.MissingFolder) bool {
 			if slices.Contains(reached, dependency.Service) {
 				continue
 			}
-			if slices.ContainsFunc(object.MountsOf(d.planned[dependency.Service].GetSpec().GetTask()), writesAbove) {
+			if slices.ContainsFunc(lookup.MountsOf(d.planned[dependency.Service].GetSpec().GetTask()), writesAbove) {
 				return true
 			}
 			reached = append(reached, dependency.Service)

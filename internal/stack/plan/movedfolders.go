@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
@@ -20,8 +20,8 @@ import (
 // lacks some of the files. For example, the uploads are still in shop.old/uploads, and a new task would mount the empty
 // shop/uploads.
 func (d *dryDeployment) leftInMovedFolders(declared *skep.StackService, old, written *api.Service) (losses []loss) {
-	moved := slices.Concat(declared.MovedFolders, object.MovedUnder(d.sim.Before, old, declared.MountFacts))
-	for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
+	moved := slices.Concat(declared.MovedFolders, lookup.MovedUnder(d.sim.Before, old, declared.MountFacts))
+	for _, m := range lookup.MountsOf(written.GetSpec().GetTask()) {
 		i := slices.IndexFunc(moved, func(f *skep.MovedFolder) bool { return f.Path == m.Source && f.MissingFile != "" })
 		if i < 0 || m.Readonly {
 			continue
@@ -48,11 +48,11 @@ func dueRemounts(r *apply.Request, p *Prediction) (names []string) {
 	changes := serviceChanges(p.Plan.Changes)
 	for _, declared := range r.Services {
 		name := declared.Spec.Annotations.Name
-		if !state.FromCompose(declared.Spec) || replacesTasks(changes[name]) || !object.KeepsRunning(p.Before, name) {
+		if !state.FromCompose(declared.Spec) || replacesTasks(changes[name]) || !lookup.KeepsRunning(p.Before, name) {
 			continue
 		}
 		old, _ := p.Before.Services.Named(name)
-		moved := object.MovedUnder(p.Before, old, declared.MountFacts)
+		moved := lookup.MovedUnder(p.Before, old, declared.MountFacts)
 		mayHaveLastCopy := len(deletedData(old, moved)) > 0
 		if len(moved) > 0 && !mayHaveLastCopy {
 			names = append(names, name)
@@ -63,7 +63,7 @@ func dueRemounts(r *apply.Request, p *Prediction) (names []string) {
 
 // deletedData returns the paths of the writable folders of svc that were deleted.
 func deletedData(svc *api.Service, moved []*skep.MovedFolder) (paths []string) {
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+	for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
 		wasDeleted := slices.ContainsFunc(moved, func(f *skep.MovedFolder) bool { return f.Path == m.Source && f.Former == "" })
 		if wasDeleted && !m.Readonly {
 			paths = append(paths, m.Source)
@@ -78,7 +78,7 @@ func warnOfDeletedData(r *apply.Request, p *Prediction) {
 	for _, declared := range r.Services {
 		name := declared.Spec.Annotations.Name
 		old, _ := p.Before.Services.Named(name)
-		for _, folder := range deletedData(old, object.MovedUnder(p.Before, old, declared.MountFacts)) {
+		for _, folder := range deletedData(old, lookup.MovedUnder(p.Before, old, declared.MountFacts)) {
 			if changes[name] == nil {
 				continue
 			}

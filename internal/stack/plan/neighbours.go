@@ -10,7 +10,7 @@ import (
 	"skep/internal/data/anonymous"
 	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/store"
@@ -41,7 +41,7 @@ func changesShipping(old, spec *api.ServiceSpec) bool {
 // project with the same name. That is so if at least half of the deployed services have images that the Compose files
 // lack, and the Compose files have an image that is not deployed.
 func otherProject(r *apply.Request, before *store.Snapshot) (service, warning string) {
-	deployed := slices.DeleteFunc(object.ServicesOf(before, r.Options.Name), func(v *api.Service) bool {
+	deployed := slices.DeleteFunc(lookup.ServicesOf(before, r.Options.Name), func(v *api.Service) bool {
 		return slices.Contains(r.Options.InactiveServices, store.NameOf(v))
 	})
 	running, wanted := map[string]bool{}, map[string]bool{}
@@ -77,7 +77,7 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 // noteTwinStack tells the first deploy of a project that another stack has the same services, as it does after the
 // project's folder was renamed.
 func noteTwinStack(caller *rights.Caller, r *apply.Request, p *Prediction) {
-	isFirst := len(object.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
+	isFirst := len(lookup.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
 	if !isFirst || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
 		return
 	}
@@ -136,7 +136,7 @@ func explainPortsOfTwin(r *apply.Request, p *Prediction, twin string) {
 
 // hasOwnVolume reports whether a service mounts a volume that is named after its stack.
 func hasOwnVolume(stack string, spec *api.ServiceSpec) bool {
-	return slices.ContainsFunc(object.MountsOf(spec.GetTask()), func(m *api.Mount) bool {
+	return slices.ContainsFunc(lookup.MountsOf(spec.GetTask()), func(m *api.Mount) bool {
 		return m.Type == api.Mount_VOLUME && strings.HasPrefix(m.Source, stack+"_")
 	})
 }
@@ -146,7 +146,7 @@ func hasOwnVolume(stack string, spec *api.ServiceSpec) bool {
 func hasServicesOf(s *store.Snapshot, stack string, r *apply.Request) bool {
 	for _, spec := range r.Specs() {
 		other, exists := s.Services.Named(stack + strings.TrimPrefix(spec.Annotations.Name, r.Options.Name))
-		if !exists || !object.Belongs(other.Spec.Annotations, stack) {
+		if !exists || !lookup.Belongs(other.Spec.Annotations, stack) {
 			return false
 		}
 		bothBuilt := state.UsesShippedImage(spec.Task) && state.UsesShippedImage(other.Spec.Task) // named after their stacks

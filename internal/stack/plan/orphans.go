@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -54,12 +54,12 @@ func (d *dryDeployment) writersBesideOrphans(declared *skep.StackService, old, s
 	var losses []loss
 	for _, m := range writtenData(svc) {
 		for _, orphan := range d.orphans() {
-			staysDown := model.Job(orphan.Spec) || isScaledToZero(orphan.Spec) || object.HasCompleted(d.sim.Before, orphan)
+			staysDown := model.Job(orphan.Spec) || isScaledToZero(orphan.Spec) || lookup.HasCompleted(d.sim.Before, orphan)
 			if staysDown || !d.writeAlike(svc, orphan, m) || d.writeAlike(old, orphan, m) {
 				continue
 			}
 			runs := "would run again when the stack is started or restarted"
-			if slices.ContainsFunc(slices.Collect(d.sim.Before.TasksOf(orphan.Id)), object.Live) {
+			if slices.ContainsFunc(slices.Collect(d.sim.Before.TasksOf(orphan.Id)), lookup.Live) {
 				runs = "still runs"
 			}
 			losses = append(losses, loss{name: d.Options.Name + ":" + m.Source, text: fmt.Sprintf(

@@ -11,7 +11,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 )
 
 // This file protects the named volumes of a service that returns to the swarm from the Compose project STACK-outside. That
@@ -21,13 +21,13 @@ import (
 // example, the data is in shop-outside_db, and the service would start with the empty shop_db.
 func (s *simulation) lostOutsideVolumes(old, written *api.Service) (losses []loss) {
 	stack := claims.StackOf(written)
-	for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
+	for _, m := range lookup.MountsOf(written.GetSpec().GetTask()) {
 		key, ofStack := strings.CutPrefix(m.Source, stack+"_")
 		isNamedBySkep := compose.IsFolderVolume(stack, m.Source) || imagevolume.Is(written.Spec.Annotations.Name, m)
 		if !ofStack || isNamedBySkep || !claims.IsLocalVolume(m) {
 			continue
 		}
-		if object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source) || s.hasVolume(m.Source) {
+		if lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), m.Source) || s.hasVolume(m.Source) {
 			continue
 		}
 		former := s.outsideVolume(written, m, key)
@@ -77,7 +77,7 @@ func (s *simulation) staysOutside(svc *api.Service, volume string) bool {
 
 // stackMounts reports whether any service of a stack mounts a volume after the deployment.
 func (s *simulation) stackMounts(stack, volume string) bool {
-	return slices.ContainsFunc(object.ServicesOf(s.Store.Read(), stack), func(svc *api.Service) bool {
-		return object.MountsSource(object.MountsOf(svc.GetSpec().GetTask()), volume)
+	return slices.ContainsFunc(lookup.ServicesOf(s.Store.Read(), stack), func(svc *api.Service) bool {
+		return lookup.MountsSource(lookup.MountsOf(svc.GetSpec().GetTask()), volume)
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -21,13 +21,13 @@ func (d *dryDeployment) missingPathWarnings(service string) []string {
 		return nil
 	}
 	after := d.sim.Store.Read()
-	eligible := object.EligibleNodes(after, svc.Spec.Task)
+	eligible := lookup.EligibleNodes(after, svc.Spec.Task)
 	warnings := d.createdFolderWarnings(service)
-	for _, m := range object.MountsOf(svc.Spec.Task) {
+	for _, m := range lookup.MountsOf(svc.Spec.Task) {
 		if d.isRefusedFor(service, m) {
 			continue
 		}
-		if object.MissingOnAll(facts, eligible, m.Source) {
+		if lookup.MissingOnAll(facts, eligible, m.Source) {
 			if d.WaitsForPath(d.sim.Before, d.planned[service], m.Source) {
 				continue
 			}
@@ -37,7 +37,7 @@ func (d *dryDeployment) missingPathWarnings(service string) []string {
 		}
 		var lacking []string
 		for t := range after.TasksOf(svc.Id) {
-			if model.Wanted(t.DesiredState) && object.PathKind(facts, t.NodeId, m.Source) == skep.NodePath_MISSING {
+			if model.Wanted(t.DesiredState) && lookup.PathKind(facts, t.NodeId, m.Source) == skep.NodePath_MISSING {
 				n, _ := after.Nodes.Get(t.NodeId)
 				lacking = append(lacking, state.NodeName(n))
 			}
@@ -57,9 +57,9 @@ func unlistedFolderWarnings(old, written *api.Service) (warnings []string) {
 	if old == nil || !state.BackupPathsChosen(labels) || labels[state.BackupLabel] == state.BackupOff {
 		return nil
 	}
-	for _, m := range object.MountsOf(written.Spec.Task) {
+	for _, m := range lookup.MountsOf(written.Spec.Task) {
 		writesThere := func(o *api.Mount) bool { return o.Source == m.Source && !o.Readonly }
-		isNew := !m.Readonly && !slices.ContainsFunc(object.MountsOf(old.Spec.Task), writesThere)
+		isNew := !m.Readonly && !slices.ContainsFunc(lookup.MountsOf(old.Spec.Task), writesThere)
 		isDecided := claims.Listed(written, m.Source) || claims.Excluded(written, m)
 		if isNew && !isDecided && claims.KindOf(written, m) == claims.Folder {
 			warnings = append(warnings, fmt.Sprintf("backups will not save %.200s, because the label %s does not list it; "+

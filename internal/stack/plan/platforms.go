@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/service/describe"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -55,7 +55,7 @@ func platformFault(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, h
 			"emulates the other platform, add 'platform: %s' to the service",
 			onlyFor(spec), platformOf(allowed[0]), describe.Platform(placement.Platforms[0]))
 	}
-	present := object.NodesOf(s, old)
+	present := lookup.NodesOf(s, old)
 	i := slices.IndexFunc(present, lacksPlatform)
 	switch {
 	case i >= 0 && model.IsGlobal(spec):

@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/network/ingress"
 	"skep/internal/sites/site"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/model"
@@ -121,7 +121,7 @@ func (s *simulation) hostPortWarnings(old, svc *api.Service, replaced []*api.Tas
 	after := s.Store.Read()
 	var serving []*skep.HostAddress
 	for t := range after.TasksOf(svc.GetId()) {
-		if n, placed := after.Nodes.Get(t.NodeId); placed && object.Live(t) {
+		if n, placed := after.Nodes.Get(t.NodeId); placed && lookup.Live(t) {
 			serving = append(serving, site.AddressOf(n))
 		}
 	}

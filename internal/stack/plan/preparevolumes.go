@@ -11,7 +11,7 @@ import (
 	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
@@ -81,7 +81,7 @@ func (s *Planner) prepareOn(ctx context.Context, n *api.Node, request *skep.Node
 func (p *Prediction) obsoleteVolumes(x *claims.Index, n *api.Node) (obsolete []string) {
 	for name, service := range p.services {
 		old, _ := p.Before.Services.Named(name)
-		for _, last := range object.MountsOf(old.GetSpec().GetTask()) {
+		for _, last := range lookup.MountsOf(old.GetSpec().GetTask()) {
 			next := anonymous.MountAt(service.Spec.GetTask(), last.Target)
 			if !imagevolume.Is(name, last) || !imagevolume.Is(name, next) || next.Source == last.Source {
 				continue

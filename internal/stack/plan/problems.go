@@ -9,7 +9,7 @@ import (
 	"skep/internal/access/redact"
 	"skep/internal/access/rights"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/model"
 	"skep/store"
 )
@@ -17,12 +17,12 @@ import (
 // problems collects the first error of each object.
 type problems struct {
 	list []*skep.StackProblem
-	seen map[object.Key]bool
+	seen map[lookup.Key]bool
 }
 
 // add records a problem for each object that err concerns. It returns err if the error is not the stack's fault.
 func (p *problems) add(err error) error {
-	outer, ok := errors.AsType[*object.Error](err)
+	outer, ok := errors.AsType[*lookup.Error](err)
 	if kind := model.KindOf(err); !ok || kind == model.Internal || kind == model.Unavailable || kind == model.Unknown {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/data/mounts"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -70,7 +70,7 @@ func (s *simulation) hasUnclaimedWrites(spec *api.ServiceSpec, n *api.Node, volu
 // image volumes at other paths.
 func (s *simulation) lastMounts(written *api.Service) (last []*api.Mount) {
 	if old, isDeployed := s.Before.Services.Named(store.NameOf(written)); isDeployed {
-		return object.MountsOf(old.Spec.GetTask())
+		return lookup.MountsOf(old.Spec.GetTask())
 	}
 	for _, source := range mounts.SourcesBeforeRemoval(s.Before, written.GetSpec()) {
 		if next := mountInPlaceOf(written.GetSpec(), source); next != nil {

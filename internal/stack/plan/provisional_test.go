@@ -13,7 +13,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/store"
@@ -252,7 +252,7 @@ func TestTheDataOfAJobIsSavedAndKept(t *testing.T) {
 
 func expectCodeLabel(t *testing.T, f stacktest.Fixture, want bool) {
 	t.Helper()
-	m := object.MountsOf(deployedDatabase(f).Spec.Task)[0]
+	m := lookup.MountsOf(deployedDatabase(f).Spec.Task)[0]
 	hasLabel := m.GetVolumeOptions().GetLabels()[imagevolume.CodeLabel] != ""
 	if isCode := claims.IsCode(f.Store.Read(), "app_db", m); isCode != want || hasLabel != want {
 		t.Errorf("the path is code: %v, and its volume has the label: %v; want %v", isCode, hasLabel, want)
@@ -285,7 +285,7 @@ func TestWritesThatRelease13ReportsLeadToNoClaim(t *testing.T) {
 	f := stacktest.New(t, 1)
 	f.MustApply(imageDB(builtWith("db:1", firstSeed)))
 	f.Report("n0")
-	task := object.RunningTasks(f.Store.Read(), deployedDatabase(f))[0]
+	task := lookup.RunningTasks(f.Store.Read(), deployedDatabase(f))[0]
 	m := &skep.WritableMount{Source: seededVolume, Target: "/var/db", Directory: "/docker/volumes/seeded/_data", HasData: true}
 	report := &skep.VolumeReport{
 		Volumes: []*skep.ReportedVolume{{Name: seededVolume}}, ContainersComplete: true,
@@ -313,7 +313,7 @@ func TestAWrittenVolumeWithoutAClaimFailsTheBackup(t *testing.T) {
 		t.Errorf("with its claim, a backup leaves out %v", got)
 	}
 	// The report names the volume, which the spec of the task has only as a template.
-	task := object.RunningTasks(f.Store.Read(), deployedDatabase(f))[0]
+	task := lookup.RunningTasks(f.Store.Read(), deployedDatabase(f))[0]
 	report := &skep.VolumeReport{
 		Volumes:    []*skep.ReportedVolume{{Name: seededVolume, Written: true}},
 		Containers: []*skep.TaskContainer{{TaskId: task.Id, Mounts: []*skep.WritableMount{{Source: seededVolume, Target: "/var/db"}}}},
@@ -344,12 +344,12 @@ func TestARollbackKeepsTheDataOfAJob(t *testing.T) {
 	if got := describeData(f); got != jobVolume {
 		t.Errorf("after the rollback of the stack, the job has %q", got)
 	}
-	if got := object.MountsOf(imagevolume.Carry(withVolume, before).Task); len(got) != 1 || got[0].Source != jobVolume {
+	if got := lookup.MountsOf(imagevolume.Carry(withVolume, before).Task); len(got) != 1 || got[0].Source != jobVolume {
 		t.Errorf("after the rollback of the service, the job has %v", got)
 	}
 
 	named := imageDB(asJob, declaredVolume)
-	imagevolume.MarkCarried(object.MountsOf(named.GetService().Spec.Task)[0])
+	imagevolume.MarkCarried(lookup.MountsOf(named.GetService().Spec.Task)[0])
 	f.MustApply(named)
 	applyWith(t, f, imageDB(asJob, mounting(api.Mount_VOLUME, jobVolume, "/var/db")), asRollback)
 	if got := describeData(f); !strings.HasSuffix(got, "app_own") {

@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/sys/escape"
@@ -81,7 +81,7 @@ func (d *dryDeployment) namesakesOn(n *api.Node) (found []namesake) {
 		if _, existed := d.sim.Before.Services.Named(name); existed || svc == nil || !model.MeetsConstraints(n, svc.Spec.GetTask().GetPlacement()) {
 			continue
 		}
-		for _, m := range object.MountsOf(svc.Spec.GetTask()) {
+		for _, m := range lookup.MountsOf(svc.Spec.GetTask()) {
 			if m.Type == api.Mount_BIND && !m.Readonly && claims.Listed(svc, m.Source) {
 				found = slices.Concat(found, d.sim.namesakeTasks(svc, m, n), d.sim.namesakeContainers(svc, m, n))
 			}
@@ -102,7 +102,7 @@ func (s *simulation) namesakeTasks(svc *api.Service, m *api.Mount, n *api.Node) 
 		if !inStack || !claims.HasKey(svc, key) {
 			continue
 		}
-		for _, o := range object.MountsOf(t.GetSpec()) {
+		for _, o := range lookup.MountsOf(t.GetSpec()) {
 			if o.Type == api.Mount_BIND && !o.Readonly && isOtherFolderAt(m, o.Source, o.Target) {
 				found = append(found, namesake{service: svc, mount: m, name: name, project: stack, folder: o.Source})
 			}

@@ -13,7 +13,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/project/compose"
 	"skep/internal/service/pin"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 )
 
@@ -34,11 +34,11 @@ type configOverVolume struct {
 // service mounts too. Either service may be nil.
 func (d *dryDeployment) configsOnlyIn(svc, other *api.Service) []configOverVolume {
 	list := func(svc *api.Service) (found []configOverVolume) {
-		for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
 			if !compose.IsFolderVolume(d.Options.Name, m.Source) || !d.sim.hasVolume(m.Source) {
 				continue
 			}
-			for _, name := range object.ConfigsOver(svc.GetSpec().GetTask(), m) {
+			for _, name := range lookup.ConfigsOver(svc.GetSpec().GetTask(), m) {
 				found = append(found, configOverVolume{volumeFile{m.Source, name}, path.Join(m.Target, name)})
 			}
 		}
@@ -118,7 +118,7 @@ func (d *dryDeployment) sentFileWarnings(old, written *api.Service) []string {
 	}
 	for _, o := range d.configsOnlyIn(old, written) {
 		switch hasContent, examined := d.writtenFiles[o.volumeFile]; {
-		case !object.MountsSource(object.MountsOf(written.GetSpec().GetTask()), o.volume):
+		case !lookup.MountsSource(lookup.MountsOf(written.GetSpec().GetTask()), o.volume):
 		case !examined:
 			uncertain = append(uncertain, o.target)
 		case hasContent:
@@ -153,7 +153,7 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 	var losses []loss
 	before, after := old.GetSpec().GetTask(), written.GetSpec().GetTask()
 	leavesNode := pin.Node(before) != "" && pin.Node(before) != pin.Node(after)
-	for _, was := range object.MountsOf(before) {
+	for _, was := range lookup.MountsOf(before) {
 		m := anonymous.MountAt(after, was.Target)
 		if m == nil {
 			continue
@@ -161,7 +161,7 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 		name := declared.Spec.Annotations.Name + ":" + path.Clean(was.Target)
 		emptyBind := m.Type == api.Mount_BIND && slices.Contains(declared.EmptyFolders, m.Source)
 		standsForFolder := m.Type == api.Mount_TMPFS || compose.IsFolderVolume(d.Options.Name, m.Source)
-		next := object.ConfigsOver(after, m)
+		next := lookup.ConfigsOver(after, m)
 		if text := lostSentFiles(declared, was.Target, sentFiles(old, was), next); text != "" && (emptyBind || standsForFolder) {
 			losses = append(losses, loss{name: name, text: text})
 			continue
@@ -213,7 +213,7 @@ func sentFiles(svc *api.Service, m *api.Mount) []string {
 	if svc.GetSpec().GetAnnotations().GetLabels()[state.SentPathsLabel] == "" || m.Type == api.Mount_BIND {
 		return nil
 	}
-	return object.ConfigsOver(svc.GetSpec().GetTask(), m)
+	return lookup.ConfigsOver(svc.GetSpec().GetTask(), m)
 }
 
 // onPinnedNode returns " on NODE", or "" if svc can run on any.

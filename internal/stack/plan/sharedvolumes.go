@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/data/claims"
 	"skep/internal/health/explain"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -86,7 +86,7 @@ func (d *dryDeployment) addedWriters(old, svc *api.Service) []loss {
 
 // writtenData returns the mounts through which svc writes to a named volume or a data folder.
 func writtenData(svc *api.Service) (mounts []*api.Mount) {
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+	for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
 		isData := isNamedVolume(m) || m.Type == api.Mount_BIND && claims.Listed(svc, m.Source)
 		if isData && !m.Readonly && !strings.Contains(m.Source, "{{") {
 			mounts = append(mounts, m)
@@ -98,7 +98,7 @@ func writtenData(svc *api.Service) (mounts []*api.Mount) {
 // writeAlike reports whether two services run the same program with the writable mount m, on the same data. svc may be nil.
 func (d *dryDeployment) writeAlike(svc, other *api.Service, m *api.Mount) bool {
 	mounts := func(s *api.Service) bool {
-		return slices.ContainsFunc(object.MountsOf(s.GetSpec().GetTask()), func(o *api.Mount) bool {
+		return slices.ContainsFunc(lookup.MountsOf(s.GetSpec().GetTask()), func(o *api.Mount) bool {
 			return o.Source == m.Source && path.Clean(o.Target) == path.Clean(m.Target) && !o.Readonly
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"skep/internal/project/hostsettings"
 	"skep/internal/service/fit"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -98,7 +98,7 @@ func isScaledToZero(spec *api.ServiceSpec) bool {
 // possibleNodes returns the nodes that can run a service. A single replica that waits for its data can run only on the
 // node with that data.
 func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
-	nodes := slices.DeleteFunc(object.EligibleNodes(c.After, spec.Task), func(n *api.Node) bool { return len(pair.Lacks(n, spec.Task)) > 0 })
+	nodes := slices.DeleteFunc(lookup.EligibleNodes(c.After, spec.Task), func(n *api.Node) bool { return len(pair.Lacks(n, spec.Task)) > 0 })
 	for n := range c.After.Nodes.All() {
 		runsContainersItself := model.RunsSwarmd(n) && fit.Available(n) && model.Suits(n, spec.Task)
 		if runsContainersItself && !slices.Contains(nodes, n) {
@@ -110,7 +110,7 @@ func (c portCheck) possibleNodes(spec *api.ServiceSpec) []*api.Node {
 		return nodes
 	}
 	for _, claim := range claims.List(c.Before) {
-		isInUse := claim.Service == spec.Annotations.Name && object.MountsSource(object.MountsOf(spec.Task), claim.Volume)
+		isInUse := claim.Service == spec.Annotations.Name && lookup.MountsSource(lookup.MountsOf(spec.Task), claim.Volume)
 		home := slices.IndexFunc(nodes, func(n *api.Node) bool { return n.GetId() == claim.NodeId })
 		if isInUse && claims.StateOf(claim).Places() && home >= 0 {
 			return nodes[home : home+1]

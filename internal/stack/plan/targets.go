@@ -12,7 +12,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/data/mounts"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/store"
 )
@@ -25,10 +25,10 @@ import (
 func (s *simulation) displacedData(old, written *api.Service) []loss {
 	name, task := store.NameOf(written), written.GetSpec().GetTask()
 	var losses []loss
-	for _, before := range object.MountsOf(old.GetSpec().GetTask()) {
+	for _, before := range lookup.MountsOf(old.GetSpec().GetTask()) {
 		next := anonymous.MountAt(task, before.Target)
 		givesWay := imagevolume.HasData(name, next) && next.Source != before.Source
-		if !givesWay || !object.MountsSource(object.MountsOf(task), before.Source) {
+		if !givesWay || !lookup.MountsSource(lookup.MountsOf(task), before.Source) {
 			continue
 		}
 		volume := before.Source
@@ -108,7 +108,7 @@ func (d *dryDeployment) lossOfImageVolume(c *skep.VolumeClaim, source string, ne
 // mountInPlaceOf returns the mount in spec whose target is the path encoded in source, the name of an image volume. It
 // returns nil if there is no such mount.
 func mountInPlaceOf(spec *api.ServiceSpec, source string) *api.Mount {
-	for _, m := range object.MountsOf(spec.GetTask()) {
+	for _, m := range lookup.MountsOf(spec.GetTask()) {
 		if imagevolume.Is(spec.GetAnnotations().GetName(), &api.Mount{Type: api.Mount_VOLUME, Source: source, Target: m.Target}) {
 			return m
 		}

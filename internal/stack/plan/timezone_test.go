@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/stacktest"
 )
 
@@ -51,7 +51,7 @@ func TestMissingTimezoneFileIsNotMounted(t *testing.T) {
 				plan = f.MustPlan(imageDB(uninspected, withTimezone(deploy...)))
 				f.MustApply(imageDB(uninspected, withTimezone(deploy...)))
 			}
-			mounted := object.MountsSource(object.MountsOf(deployedDatabase(f).Spec.Task), "/etc/timezone")
+			mounted := lookup.MountsSource(lookup.MountsOf(deployedDatabase(f).Spec.Task), "/etc/timezone")
 			noted := strings.Contains(strings.Join(plan.Changes[0].Neutral, ""), "without the mount of /etc/timezone")
 			if mounted != c.mounted || noted == c.mounted || len(plan.Losses) > 0 {
 				t.Errorf("got %q and the plan %v", describeData(f), plan)

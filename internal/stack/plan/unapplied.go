@@ -10,7 +10,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/volumedefs"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
@@ -41,7 +41,7 @@ func warnOfUnapplied(r *apply.Request, p *Prediction) {
 				Next: "to be sure that it has the new settings, run 'swarmctl service restart " + name + "'",
 			})
 		}
-		for _, m := range object.MountsOf(svc.Spec.Task) {
+		for _, m := range lookup.MountsOf(svc.Spec.Task) {
 			if nodes := nodesWithOtherOptions(p.Before, reports, svc, m); len(nodes) > 0 {
 				redefined = append(redefined, m.Source)
 				remark.AddWarnings(c, remark.Unapplied, otherOptionsWarning(r, p.After, m, nodes))
@@ -61,7 +61,7 @@ func warnOfUnapplied(r *apply.Request, p *Prediction) {
 func editedPaths(after *store.Snapshot, svc *api.Service, facts *skep.MountFacts) (paths []string) {
 	for _, edited := range facts.GetEdited() {
 		t, _ := after.Tasks.Get(edited.TaskId)
-		if t.GetServiceId() == svc.Id && object.Live(t) && !model.Job(svc.Spec) {
+		if t.GetServiceId() == svc.Id && lookup.Live(t) && !model.Job(svc.Spec) {
 			paths = append(paths, edited.Path)
 		}
 	}
@@ -78,7 +78,7 @@ func nodesWithOtherOptions(before *store.Snapshot, reports *claims.Index, svc *a
 	mountsOthers := func(o *api.Mount) bool {
 		return o.Source == m.Source && volumedefs.Digest(o.GetVolumeOptions().GetDriverConfig()) != wanted
 	}
-	for _, n := range object.EligibleNodes(before, svc.Spec.Task) {
+	for _, n := range lookup.EligibleNodes(before, svc.Spec.Task) {
 		var differs bool
 		switch v := reports.Volume(n.Id, m.Source); {
 		case v == nil && reports.Reports(n):
@@ -88,8 +88,8 @@ func nodesWithOtherOptions(before *store.Snapshot, reports *claims.Index, svc *a
 		case v.GetDefinition() != "":
 			differs = v.Definition != wanted
 		case v == nil || v.Defined: // the node cannot tell, but a running task shows what it was given
-			differs = slices.ContainsFunc(object.RunningTasks(before, svc), func(t *api.Task) bool {
-				return t.NodeId == n.Id && slices.ContainsFunc(object.MountsOf(t.Spec), mountsOthers)
+			differs = slices.ContainsFunc(lookup.RunningTasks(before, svc), func(t *api.Task) bool {
+				return t.NodeId == n.Id && slices.ContainsFunc(lookup.MountsOf(t.Spec), mountsOthers)
 			})
 		}
 		if differs {
@@ -101,8 +101,8 @@ func nodesWithOtherOptions(before *store.Snapshot, reports *claims.Index, svc *a
 
 func otherOptionsWarning(r *apply.Request, after *store.Snapshot, m *api.Mount, nodes []string) string {
 	var users []string
-	for _, svc := range object.ServicesOf(after, r.Options.Name) {
-		if object.MountsSource(object.MountsOf(svc.Spec.Task), m.Source) {
+	for _, svc := range lookup.ServicesOf(after, r.Options.Name) {
+		if lookup.MountsSource(lookup.MountsOf(svc.Spec.Task), m.Source) {
 			users = append(users, store.NameOf(svc))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -26,7 +26,7 @@ import (
 // replacedTasks returns the running tasks of the old service that the deploy replaces. old may be nil.
 func (s *simulation) replacedTasks(old *api.Service) []*api.Task {
 	after := s.Store.Read()
-	tasks := slices.DeleteFunc(object.RunningTasks(s.Before, old), func(t *api.Task) bool {
+	tasks := slices.DeleteFunc(lookup.RunningTasks(s.Before, old), func(t *api.Task) bool {
 		now, exists := after.Tasks.Get(t.Id)
 		return !exists || model.Wanted(now.GetDesiredState()) || now.GetDesiredState() == api.TaskState_REMOVE
 	})
@@ -48,7 +48,7 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 	var losses []loss
 	for _, t := range d.sim.replacedTasks(old) {
 		volumes, complete := anonymous.AnonymousOf(d.sim.Before, d.sim.index(), t)
-		for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
+		for _, m := range lookup.MountsOf(written.GetSpec().GetTask()) {
 			if m.Source == "" || imagevolume.IsDisposable(m.Source) {
 				continue
 			}
@@ -149,7 +149,7 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 	name, spec := store.NameOf(written), written.GetSpec()
 	isImageVolume := func(m *api.Mount) bool { return imagevolume.Is(name, m) }
-	mounts := slices.Concat(object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(spec.GetTask()))
+	mounts := slices.Concat(lookup.MountsOf(old.GetSpec().GetTask()), lookup.MountsOf(spec.GetTask()))
 	if old == nil || written == nil || !slices.ContainsFunc(mounts, isImageVolume) {
 		return nil
 	}
@@ -219,7 +219,7 @@ func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.Mount
 func (s *simulation) renamedServiceWarnings(svc *api.Service, declared map[string]*api.Service) []string {
 	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 	var warnings []string
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+	for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
 		if !imagevolume.Is(store.NameOf(svc), m) {
 			continue
 		}
@@ -238,5 +238,5 @@ func (s *simulation) renamedServiceWarnings(svc *api.Service, declared map[strin
 // mayHaveUnnamedData reports whether the tasks of a service can have an anonymous volume.
 func mayHaveUnnamedData(service *skep.StackService) bool {
 	return len(service.GetMountFacts().GetImage().GetPaths()) > 0 ||
-		slices.ContainsFunc(object.MountsOf(service.GetSpec().GetTask()), anonymous.IsAnonymous)
+		slices.ContainsFunc(lookup.MountsOf(service.GetSpec().GetTask()), anonymous.IsAnonymous)
 }

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
 	"skep/model"
@@ -74,7 +74,7 @@ func deployedDatabase(f stacktest.Fixture) *api.Service {
 func describeData(f stacktest.Fixture) string {
 	spec := deployedDatabase(f).GetSpec()
 	text := spec.Annotations.Labels[state.LocalDataLabel]
-	for _, m := range object.MountsOf(spec.Task) {
+	for _, m := range lookup.MountsOf(spec.Task) {
 		text += " " + m.Source
 	}
 	return strings.TrimSpace(text)
@@ -84,7 +84,7 @@ func describeData(f stacktest.Fixture) string {
 func reportAnonymous(t *testing.T, f stacktest.Fixture, hasData bool, status skep.TaskContainer_State, volumes ...*skep.ReportedVolume) {
 	t.Helper()
 	f.Report("n0")
-	task := object.RunningTasks(f.Store.Read(), deployedDatabase(f))[0]
+	task := lookup.RunningTasks(f.Store.Read(), deployedDatabase(f))[0]
 	m := &skep.WritableMount{Source: "abc", Target: "/var/db", Anonymous: true, Directory: "/docker/volumes/abc/_data", HasData: hasData}
 	report := &skep.VolumeReport{Volumes: volumes, ContainersComplete: true, Containers: []*skep.TaskContainer{
 		{TaskId: task.Id, Name: "container", State: status, Mounts: []*skep.WritableMount{m}},

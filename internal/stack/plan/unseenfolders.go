@@ -10,7 +10,7 @@ import (
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
 	"skep/internal/project/compose"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 )
 
@@ -32,7 +32,7 @@ func (d *dryDeployment) lostUnseenFolders(old, written *api.Service) (losses []l
 	}
 	stack := d.Options.Name
 	var folders []*api.Mount
-	for _, m := range object.MountsOf(written.Spec.GetTask()) {
+	for _, m := range lookup.MountsOf(written.Spec.GetTask()) {
 		if compose.IsFolderVolume(stack, m.Source) && !d.sim.hasVolume(m.Source) {
 			folders = append(folders, m)
 		}
@@ -89,7 +89,7 @@ func (d *dryDeployment) findFormerVolume() (_ formerVolume, found bool) {
 
 // mayComeFromCompose reports whether Compose would create a volume of svc. An external one exists for a new project too.
 func mayComeFromCompose(svc *api.Service, volume string) bool {
-	for _, m := range object.MountsOf(svc.Spec.GetTask()) {
+	for _, m := range lookup.MountsOf(svc.Spec.GetTask()) {
 		if m.Source != volume {
 			continue
 		}
@@ -103,7 +103,7 @@ func mayComeFromCompose(svc *api.Service, volume string) bool {
 func (s *simulation) hasUsed(stack, volume string) bool {
 	isClaim := func(c *skep.VolumeClaim) bool { return c.Volume == volume }
 	mounts := func(svc *api.Service) bool {
-		return object.MountsSource(object.MountsOf(svc.GetSpec().GetTask()), volume)
+		return lookup.MountsSource(lookup.MountsOf(svc.GetSpec().GetTask()), volume)
 	}
-	return slices.ContainsFunc(s.claimsBefore(), isClaim) || slices.ContainsFunc(object.ServicesOf(s.Before, stack), mounts)
+	return slices.ContainsFunc(s.claimsBefore(), isClaim) || slices.ContainsFunc(lookup.ServicesOf(s.Before, stack), mounts)
 }

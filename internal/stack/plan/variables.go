@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 )
@@ -19,7 +19,7 @@ func (d *dryDeployment) lostValues(declared *skep.StackService, old, written *ap
 		return nil
 	}
 	changed := specdiff.Services(d.sim.Store.Read(), old.Spec, written.Spec)
-	deploys := object.FileDeploysOf(d.sim.Before, d.Options.Name)
+	deploys := lookup.FileDeploysOf(d.sim.Before, d.Options.Name)
 	var losses []loss
 	var emptied, shortened []string
 	for _, v := range declared.UnsetVariables {

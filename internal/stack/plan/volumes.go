@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/data/claims"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
@@ -31,7 +31,7 @@ func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*sto
 
 func hasData(spec *api.ServiceSpec) bool {
 	hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
-	return hasFolder || claims.MayHaveLocalData(spec.GetTask()) || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
+	return hasFolder || claims.MayHaveLocalData(spec.GetTask()) || slices.ContainsFunc(lookup.MountsOf(spec.GetTask()), isNamedVolume)
 }
 
 func isNamedVolume(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }
@@ -70,7 +70,7 @@ func (d *dryDeployment) checkVolumes() error {
 				continue
 			}
 			refusal := model.Errorf(model.Precondition, "%s", note.text)
-			if err := d.problems.add(object.ErrorOf(store.KindService, name, refusal)); err != nil {
+			if err := d.problems.add(lookup.ErrorOf(store.KindService, name, refusal)); err != nil {
 				return err
 			}
 		}
@@ -95,7 +95,7 @@ func (d *dryDeployment) notesToEnforce(svc *api.Service) []volumeNote {
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 	notes := s.composeFolderNotes(svc)
-	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+	for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
 		if isExternal(svc, m) {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)
 		}

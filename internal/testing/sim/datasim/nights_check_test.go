@@ -12,9 +12,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/health/healthreport"
 	"skep/internal/health/problem"
-	"skep/internal/images/autoupdate"
 	"skep/internal/sites/sitehold"
-	"skep/internal/stack/object"
+	"skep/internal/stack/autoupdate"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/store"
 	"skep/store/collection"
@@ -120,7 +120,7 @@ func (w *nightWorld) checkNothingLeft() {
 	if w.isHeld() {
 		w.Fatalf("the visitors are still held")
 	}
-	if other := object.BusyWith(s, shop); other != "" {
+	if other := lookup.BusyWith(s, shop); other != "" {
 		w.Fatalf("the project is still busy with %s", other)
 	}
 	for v := range s.Services.All() {

@@ -13,11 +13,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
 	"skep/internal/backup/coverage"
-	"skep/internal/images/outdated"
 	"skep/internal/jobs/schedule"
-	"skep/internal/stack"
-	"skep/internal/stack/nightly"
-	"skep/internal/stack/object"
+	"skep/internal/stack/autoupdate/autoupdateserver"
+	"skep/internal/stack/autoupdate/outdated"
+	"skep/internal/stack/lookup"
+	"skep/internal/stack/stackserver"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -37,7 +37,7 @@ type nightWorld struct {
 	*updateWorld
 	backupRuns *backupRuns
 	// ledBy is the leader to which the one of the backups belongs.
-	ledBy *stack.Server
+	ledBy *stackserver.Server
 	// publishesPort lets visitors get past the proxy.
 	publishesPort bool
 	// tagged is the image that the tag names.
@@ -135,7 +135,7 @@ func (w *nightWorld) tick() bool {
 	}
 	w.repairUntil(w.Now())
 	w.repeatCommand()
-	nights := &nightly.Runner{
+	nights := &autoupdateserver.Runner{
 		Store: w.Store, Now: w.Now, NewID: func() string { return w.options(0).Record.Id },
 		LookUp: w.lookUp, Start: w.server.Leader.StartUpdate, Log: slog.New(slog.DiscardHandler),
 	}
@@ -268,7 +268,7 @@ func (w *nightWorld) describe() string {
 		pass := coverage.UpdateBackupOfRun(coverage.Plan(s), run.Number)
 		parts = append(parts, fmt.Sprint("backup ", pass.GetPass(), " ready=", pass.GetReady(), " snapshots=", len(w.restorer.snapshots)))
 	}
-	for _, d := range object.DeploysOf(s, shop) {
+	for _, d := range lookup.DeploysOf(s, shop) {
 		if d.Phase != skep.StackDeploy_ENDED {
 			parts = append(parts, fmt.Sprint("deploy ", d.Revision, " ", d.Phase, " ", d.Outcome))
 		}

@@ -14,7 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/restore"
-	"skep/internal/stack/leader"
+	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -199,7 +199,7 @@ var rollbackFaults = map[string]rollbackFault{
 		return nil
 	}},
 	"a new cluster is forced": {strike: func(w *shopWorld) func() {
-		w.must(leader.CloseDeploys(context.Background(), w.Store))
+		w.must(deployserver.CloseDeploys(context.Background(), w.Store))
 		w.must(restore.Close(context.Background(), w.Store))
 		w.elect()
 		return nil

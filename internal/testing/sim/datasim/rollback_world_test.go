@@ -17,11 +17,11 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/service/converge"
-	"skep/internal/stack"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/backupchoice"
-	"skep/internal/stack/leader"
+	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/stack/plan"
+	"skep/internal/stack/stackserver"
 	"skep/internal/state"
 	"skep/manager/controlapi"
 	"skep/model"
@@ -44,13 +44,13 @@ type shopWorld struct {
 	*world
 	a, b    *machine
 	control *controlapi.Server
-	server  *stack.Server
+	server  *stackserver.Server
 	deploys int
 	// onFailure is the failure action of the services' updates.
 	onFailure api.UpdateConfig_FailureAction
 
 	// sites and backUpForDeploy are set for a project. They apply from the next election on.
-	sites           leader.Sites
+	sites           deployserver.Sites
 	backUpForDeploy func(context.Context, coverage.DeployBackup) (coverage.DeployBackupResult, error)
 	// platformsOf may be nil.
 	platformsOf func(context.Context, *api.Service, string) ([]*api.Platform, error)
@@ -86,7 +86,7 @@ func (w *shopWorld) elect() {
 	w.Lead()
 	clear(w.mover.effects)
 	planner := &plan.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
-	config := leader.Config{
+	config := deployserver.Config{
 		Mixed:        func() bool { return false },
 		Audit:        func(ctx context.Context) context.Context { return ctx },
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },
@@ -94,7 +94,7 @@ func (w *shopWorld) elect() {
 		Tasks: func(context.Context) converge.Reader {
 			return converge.Reader{Logs: func(string, int, time.Time) (string, error) { return "", nil }, CheckOutput: func(string) string { return "" }}
 		},
-		Backups: leader.Backups{NewID: w.restorer.server.NewID, Read: func(context.Context) (backupchoice.Repository, error) {
+		Backups: deployserver.Backups{NewID: w.restorer.server.NewID, Read: func(context.Context) (backupchoice.Repository, error) {
 			if w.storageFails {
 				return backupchoice.Repository{}, errStorage
 			}
@@ -108,8 +108,8 @@ func (w *shopWorld) elect() {
 	if w.sites == nil {
 		config.Sites = promptAgents{}
 	}
-	deploys := leader.New(planner, config)
-	w.server = &stack.Server{Planner: planner, Leader: deploys}
+	deploys := deployserver.New(planner, config)
+	w.server = &stackserver.Server{Planner: planner, Leader: deploys}
 	w.must(deploys.Begin(context.Background()))
 }
 
@@ -375,7 +375,7 @@ func (w *shopWorld) running() string {
 }
 
 // promptAgents answers for a swarm without sites, whose agents report each exit at once.
-type promptAgents struct{ leader.Sites }
+type promptAgents struct{ deployserver.Sites }
 
 func (promptAgents) Ended(context.Context, *store.Snapshot, []*api.Task) (ended, unanswered []*api.Task) {
 	return nil, nil

@@ -12,9 +12,9 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/apply"
-	"skep/internal/stack/leader"
-	"skep/internal/stack/nightly"
-	"skep/internal/stack/object"
+	"skep/internal/stack/autoupdate/autoupdateserver"
+	"skep/internal/stack/deploy/deployserver"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -22,7 +22,7 @@ import (
 )
 
 func (w *updateWorld) lastingObstacle() string {
-	return leader.LastingObstacle(w.Store.Read(), shop, []string{"setup", "web", "worker"})
+	return deployserver.LastingObstacle(w.Store.Read(), shop, []string{"setup", "web", "worker"})
 }
 
 func (w *updateWorld) reach(phase skep.UnattendedUpdate_Phase) {
@@ -126,7 +126,7 @@ func TestStatusNamesALastingObstacle(t *testing.T) {
 			spec.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{TargetPort: 22, PublishedPort: 2222, PublishMode: api.PortConfig_HOST}}}
 		}
 	}, func(w *updateWorld) {
-		next := strings.Join(nightly.Status(w.Store.Read(), shop, w.Now()).GetNext(), "\n")
+		next := strings.Join(autoupdateserver.Status(w.Store.Read(), shop, w.Now()).GetNext(), "\n")
 		if !strings.HasSuffix(next, "if it fails, its data cannot return automatically, because service web publishes a port") {
 			w.Fatalf("the next update is %q", next)
 		}
@@ -236,7 +236,7 @@ func TestUndoOfAnUpdateChecksTheSitesThatHavePassed(t *testing.T) {
 	inProject(t, "a crash after the release", nil, func(w *updateWorld) {
 		w.startUpdate(migratesAndLasts)
 		for w.tick() {
-			deploys := object.DeploysOf(w.Store.Read(), shop)
+			deploys := lookup.DeploysOf(w.Store.Read(), shop)
 			if i := slices.IndexFunc(deploys, func(d *skep.StackDeploy) bool { return d.Undoes != "" }); i >= 0 && len(deploys[i].Sites) > 0 {
 				return
 			}

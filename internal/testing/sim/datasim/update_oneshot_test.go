@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -45,7 +45,7 @@ func (w *updateWorld) expectMigrations(want ...string) {
 
 func (w *updateWorld) expectFirstMigrationCompleted() {
 	v := w.setup()
-	status := object.Convergence(w.Store.Read(), v)
+	status := lookup.Convergence(w.Store.Read(), v)
 	if v.Spec.Task.GetContainer().Image != firstImage || v.PreviousSpec != nil {
 		w.Fatalf("setup can still run the newer image: %v", v)
 	}

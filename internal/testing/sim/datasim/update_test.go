@@ -11,8 +11,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/leader"
-	"skep/internal/stack/object"
+	"skep/internal/stack/deploy/deployserver"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -87,7 +87,7 @@ func (w *updateWorld) expectNothingLeft() {
 			w.Fatalf("row %d of %d is lost", i, w.rows)
 		}
 	}
-	for _, v := range object.ServicesOf(s, shop) {
+	for _, v := range lookup.ServicesOf(s, shop) {
 		if state.StackStopped(v.Spec) {
 			w.Fatalf("%s stays stopped", store.NameOf(v))
 		}
@@ -98,7 +98,7 @@ func (w *updateWorld) expectNothingLeft() {
 	for r := range s.ResourcesOf(state.DeployFilesKind) {
 		w.Fatalf("%s remains", r.Id)
 	}
-	if len(object.ServicesOf(s, shop)) != 4 || s.Services.Len() != 4 {
+	if len(lookup.ServicesOf(s, shop)) != 4 || s.Services.Len() != 4 {
 		w.Fatalf("a service is missing, or a job remains")
 	}
 }
@@ -222,7 +222,7 @@ func TestRestoredSwarmEndsAnUnattendedUpdate(t *testing.T) {
 			for w.update().Phase < phase {
 				w.tick()
 			}
-			w.must(leader.CloseDeploys(context.Background(), w.Store))
+			w.must(deployserver.CloseDeploys(context.Background(), w.Store))
 			w.elect()
 			w.finish()
 			w.expectNothingLeft()

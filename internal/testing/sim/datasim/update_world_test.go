@@ -16,7 +16,7 @@ import (
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -154,7 +154,7 @@ func (w *updateWorld) startUpdate(image string) {
 	}
 }
 
-func (w *updateWorld) update() *skep.UnattendedUpdate { return object.UpdateOf(w.Store.Read(), shop) }
+func (w *updateWorld) update() *skep.UnattendedUpdate { return lookup.UpdateOf(w.Store.Read(), shop) }
 
 // advanceBackup takes one step of a backup for each call.
 func (w *updateWorld) advanceBackup(_ context.Context, b coverage.DeployBackup) (coverage.DeployBackupResult, error) {
@@ -301,7 +301,7 @@ func (w *updateWorld) evidence() verdict.Evidence {
 	return verdict.Evidence{Proxy: verdict.AnswerOf(w.status(), false)}
 }
 
-// Working implements leader.Sites, like the next methods.
+// Working implements deployserver.Sites, like the next methods.
 func (w *updateWorld) Working(_ context.Context, services []string) (working []*skep.AwaitedSite, _ []string) {
 	if baseline := w.evidence().NewBaseline(); baseline != nil && slices.Contains(services, "web") {
 		working = append(working, &skep.AwaitedSite{Service: "web", Host: "shop.test", Baseline: baseline})

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/store"
 )
 
@@ -265,7 +265,7 @@ func (w *world) isStarting(v *api.Service) bool {
 
 // undoneDeploy returns the deploy whose undo is running, or nil.
 func undoneDeploy(s *store.Snapshot) *skep.StackDeploy {
-	deploys := object.DeploysOf(s, stackName)
+	deploys := lookup.DeploysOf(s, stackName)
 	for _, undo := range deploys {
 		if undo.Undoes == "" || deploy.Decided(undo) {
 			continue

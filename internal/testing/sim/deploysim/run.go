@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack/leader"
+	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/state"
 	"skep/store/collection"
 )
@@ -267,7 +267,7 @@ func (s *scenario) fix(id string) {
 
 func (s *scenario) restore() {
 	s.note("restore")
-	s.must(leader.CloseDeploys(context.Background(), s.Store))
+	s.must(deployserver.CloseDeploys(context.Background(), s.Store))
 	s.elect()
 	s.dies = func() bool { return false }
 	written := s.Store.Read().Services

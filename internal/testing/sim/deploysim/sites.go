@@ -14,14 +14,14 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/sites/verdict"
 	"skep/internal/stack/deploy"
-	"skep/internal/stack/object"
+	"skep/internal/stack/lookup"
 	"skep/store"
 	"skep/store/revision"
 )
 
 const siteHost = "shop.example"
 
-// visitor implements leader.Sites for a site that needs the services web and api, and also db and cache if they exist.
+// visitor implements deployserver.Sites for a site that needs the services web and api, and also db and cache if they exist.
 type visitor struct{ store *store.Store }
 
 func visit(s *store.Snapshot) verdict.Evidence {
@@ -113,7 +113,7 @@ func (s *scenario) editSite(before files, tag int) files {
 
 // checkUndoTarget checks a write to a service that has had a working image.
 func (w *world) checkUndoTarget(s *store.Snapshot, old, next *api.Service) {
-	undoing := slices.ContainsFunc(object.DeploysOf(s, stackName), func(d *skep.StackDeploy) bool { return d.Undoes != "" && !deploy.Decided(d) })
+	undoing := slices.ContainsFunc(lookup.DeploysOf(s, stackName), func(d *skep.StackDeploy) bool { return d.Undoes != "" && !deploy.Decided(d) })
 	if image := settingsOf(next.Spec).image; undoing && image != settingsOf(old.GetSpec()).image && !works(image) {
 		w.Fatalf("an undo returns %s to %s, which never worked", store.NameOf(next), image)
 	}

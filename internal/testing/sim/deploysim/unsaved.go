@@ -128,7 +128,7 @@ func (w *world) reportContainer(t *api.Task) {
 	w.Do(w, func(tx *store.Tx) error { return tx.Update(t) })
 }
 
-// hasWritten implements leader.HasWritten.
+// hasWritten implements deployserver.HasWritten.
 func (w *world) hasWritten(_ context.Context, _ *store.Snapshot, t, previous *api.Task) bool {
 	if w.disks == nil {
 		return false

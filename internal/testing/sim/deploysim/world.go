@@ -16,9 +16,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/service/converge"
-	"skep/internal/stack"
-	"skep/internal/stack/leader"
+	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/stack/plan"
+	"skep/internal/stack/stackserver"
 	"skep/internal/state"
 	"skep/internal/testing/sim"
 	"skep/manager/controlapi"
@@ -41,8 +41,8 @@ type world struct {
 	*looptest.Cluster
 	shape
 	control *controlapi.Server
-	server  *stack.Server
-	leader  *leader.Leader
+	server  *stackserver.Server
+	leader  *deployserver.Leader
 	log     strings.Builder
 	began   time.Time
 
@@ -105,7 +105,7 @@ func (w *world) elect() {
 	w.dead = false
 	w.Lead()
 	planner := &plan.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
-	w.leader = leader.New(planner, leader.Config{
+	w.leader = deployserver.New(planner, deployserver.Config{
 		Mixed:        func() bool { return false },
 		Audit:        func(ctx context.Context) context.Context { return ctx },
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },
@@ -118,7 +118,7 @@ func (w *world) elect() {
 		HasWritten: w.hasWritten,
 		Log:        slog.New(slog.DiscardHandler),
 	})
-	w.server = &stack.Server{Planner: planner, Leader: w.leader}
+	w.server = &stackserver.Server{Planner: planner, Leader: w.leader}
 	w.must(w.leader.Begin(context.Background()))
 }
 

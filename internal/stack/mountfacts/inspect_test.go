@@ -1,0 +1,222 @@
+package mountfacts_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access/rights"
+	"skep/internal/access/userport/guard"
+	"skep/internal/stack/mountfacts"
+	"skep/internal/stack/stacktest"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+)
+
+func TestNodesAreAskedBeforeARegistryWhichIsReadOnce(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	ofNode, ofRegistry := &skep.ImageVolumes{Paths: []string{"/node"}}, &skep.ImageVolumes{Paths: []string{"/registry"}}
+	var read []string
+	in := &mountfacts.Inspector{
+		Store: f.Store, Check: guard.CheckService,
+		Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+			if paths := m.GetInspectMounts().GetPaths(); !slices.Equal(paths, []string{"/srv"}) {
+				t.Errorf("the node was asked about %q", paths)
+			}
+			return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: &skep.NodeMounts{
+				Images: map[string]*skep.ImageVolumes{"pulled@digest": ofNode},
+				Paths:  map[string]skep.NodePath_Kind{"/srv": skep.NodePath_MISSING},
+			}}}, nil
+		},
+		Read: func(_ context.Context, c *api.ContainerSpec, _ []string) *skep.ImageVolumes {
+			read = append(read, c.Image)
+			return ofRegistry
+		},
+	}
+	for image, want := range map[string]*skep.ImageVolumes{"pulled@digest": ofNode, "new@digest": ofRegistry, "unresolved": nil} {
+		spec := stacktest.ContainerService(image, image, 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Source: "/srv"}, {Source: "/project/new"}, {Source: "/run/docker.sock"}}
+		service := &skep.StackService{Spec: spec, CreatedFolders: []string{"/project/new"}}
+		for range 2 {
+			in.Inspect(t.Context(), []*skep.StackService{service})
+		}
+		paths := []*skep.NodePath{{NodeId: "n0", Path: "/srv", Kind: skep.NodePath_MISSING}}
+		if !proto.Equal(service.MountFacts, &skep.MountFacts{Image: want, Paths: paths}) {
+			t.Errorf("%s: got %v", image, service.MountFacts)
+		}
+	}
+	if !slices.Equal(read, []string{"new@digest"}) {
+		t.Errorf("read %q from a registry", read)
+	}
+}
+
+func TestFolderVolumesWithFilesOfTheDeployedImage(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	withImage := func(image string) *skep.StackPart {
+		spec := stacktest.ContainerService("app_web", image, 1)
+		for _, name := range []string{"data", "public"} {
+			c := spec.Task.GetContainer()
+			c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_VOLUME, Source: "app_folder." + name, Target: "/" + name})
+		}
+		return stacktest.ServicePart(spec)
+	}
+	f.MustApply(withImage("web:1"))
+	f.Report("n0", &skep.ReportedVolume{Name: "app_folder.data"}, &skep.ReportedVolume{Name: "app_folder.public"})
+	in := &mountfacts.Inspector{Store: f.Store, Check: guard.CheckService, Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+		reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}}
+		for _, query := range m.GetInspectMounts().GetImages() {
+			if query.Image == "web:1" {
+				reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: []string{"/public"}}
+			}
+		}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: reply}}, nil
+	}}
+	for image, want := range map[string][]string{"web:1": nil, "web:2": {"/public"}} {
+		part := withImage(image)
+		in.Inspect(t.Context(), []*skep.StackService{part.GetService()})
+		if got := part.GetService().MountFacts.SeededFolders; !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", image, got, want)
+		}
+		if want != nil {
+			stacktest.ExpectWarning(t, f.MustPlan(part), "volume app_folder.public keeps the files that an earlier image had")
+		}
+	}
+}
+
+func TestNodesAreAskedOnlyAboutWhatTheCallerMayDeploy(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	var asked []string
+	in := &mountfacts.Inspector{Store: f.Store, Check: guard.CheckService}
+	in.Ask = func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+		asked = append(asked, m.GetInspectMounts().GetPaths()...)
+		for _, query := range m.GetInspectMounts().GetImages() {
+			asked = append(asked, query.Service)
+		}
+		return &skep.NodeMessage{}, nil
+	}
+	service := func(stack, name string, mounts ...*api.Mount) *skep.StackService {
+		spec := stacktest.ContainerService(stack+"_"+name, "web", 1)
+		spec.Annotations.Labels = map[string]string{model.StackLabel: stack, state.ComposeLabel: "true"}
+		spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: stack + "_new"}}
+		spec.Task.GetContainer().Mounts = mounts
+		return &skep.StackService{Spec: spec}
+	}
+	user := &rights.Caller{Name: "ci", Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}}
+	in.Inspect(rights.With(t.Context(), user), []*skep.StackService{
+		service("app", "web"), service("app", "bind", &api.Mount{Source: "/srv/private", Target: "/x"}), service("other", "web"),
+	})
+	if !slices.Equal(asked, []string{"app_web"}) {
+		t.Errorf("the node was asked about %q", asked)
+	}
+}
+
+func TestOnlyTheFilesOfTheProjectsOwnBuildAreExamined(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	read := func(_ context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes {
+		image := &skep.ImageVolumes{Paths: []string{"/data", "/tmp"}}
+		if len(examined) == 0 {
+			return image
+		}
+		if !slices.Equal(examined, []string{"/data", "/modules"}) {
+			t.Errorf("examined %q", examined)
+		}
+		if c.Image == "unreadable@digest" {
+			return nil
+		}
+		image.Fingerprints = map[string]string{"/modules": "0123456789abcdef"}
+		return image
+	}
+	in := &mountfacts.Inspector{Store: f.Store, Check: guard.CheckService, Read: read}
+	for image, want := range map[string]*skep.ImageVolumes{
+		"pulled@digest":     {},
+		"built@digest":      {Fingerprints: map[string]string{"/modules": "0123456789ab"}},
+		"unreadable@digest": {Unexamined: []string{"/data", "/modules"}},
+	} {
+		spec := stacktest.ContainerService("app_web", image, 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Target: "/modules"}}
+		service := &skep.StackService{Spec: spec, Buildable: image != "pulled@digest"}
+		in.Inspect(t.Context(), []*skep.StackService{service})
+		if want.Paths = []string{"/data", "/tmp"}; !proto.Equal(service.MountFacts.Image, want) {
+			t.Errorf("%s: got %v, want %v", image, service.MountFacts.Image, want)
+		}
+	}
+}
+
+func TestNodeModulesOfAPulledImageAreNotData(t *testing.T) {
+	t.Parallel()
+	const fingerprint = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+	in := &mountfacts.Inspector{
+		Store: stacktest.New(t, 1).Store, Check: guard.CheckService,
+		Read: func(_ context.Context, _ *api.ContainerSpec, paths []string) *skep.ImageVolumes {
+			image := &skep.ImageVolumes{Paths: []string{"/app/node_modules", "/app/uploads"}, Fingerprints: map[string]string{}}
+			for _, p := range paths {
+				image.Fingerprints[p] = fingerprint
+			}
+			return image
+		},
+	}
+	spec := stacktest.ContainerService("app_web", "app@digest", 1)
+	spec.Annotations.Labels[state.ComposeLabel] = "true"
+	service := &skep.StackService{Spec: spec}
+	in.Inspect(t.Context(), []*skep.StackService{service})
+	if got := service.MountFacts.GetImage().GetFingerprints(); len(got) != 1 || got["/app/node_modules"] == "" {
+		t.Errorf("the paths that a build fills are %v", got)
+	}
+}
+
+func TestFilesOfAPulledImageAtThePathsOfAStartFirstService(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	in := &mountfacts.Inspector{Store: f.Store, Check: guard.CheckService}
+	in.Ask = func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+		reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}}
+		for _, query := range m.GetInspectMounts().GetImages() {
+			if query.Image != "local@digest" {
+				continue
+			}
+			reply.Images[query.Service] = &skep.ImageVolumes{Paths: []string{"/db"}}
+			if slices.Contains(query.Folders, "/app/.next") {
+				reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: []string{"/app/.next"}}
+			}
+		}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: reply}}, nil
+	}
+	in.Read = func(_ context.Context, c *api.ContainerSpec, examined []string) *skep.ImageVolumes {
+		if len(examined) == 0 {
+			return &skep.ImageVolumes{Paths: []string{"/db"}}
+		}
+		if c.Image != "remote@digest" {
+			return nil
+		}
+		return &skep.ImageVolumes{Fingerprints: map[string]string{"/app/.next": "0123456789abcdef"}}
+	}
+	for image, want := range map[string]*skep.ImageVolumes{
+		"local@digest":      {WithFiles: []string{"/app/.next"}},
+		"remote@digest":     {WithFiles: []string{"/app/.next"}},
+		"unreadable@digest": {Unexamined: []string{"/app/.next", "/uploads"}},
+	} {
+		spec := stacktest.ContainerService("app_web", image, 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Target: "/app/.next"}, {Type: api.Mount_VOLUME, Target: "/uploads"}}
+		service := &skep.StackService{Spec: spec}
+		in.Inspect(t.Context(), []*skep.StackService{service})
+		if want.Paths = []string{"/db"}; !proto.Equal(service.MountFacts.Image, want) {
+			t.Errorf("%s: got %v, want %v", image, service.MountFacts.Image, want)
+		}
+	}
+}
