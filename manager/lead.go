@@ -13,6 +13,7 @@ import (
 	"skep/internal/backup/restore"
 	"skep/internal/data/claims"
 	"skep/internal/data/fencing"
+	"skep/internal/docker/takeover"
 	"skep/internal/images/thirdparty"
 	"skep/internal/move"
 	"skep/internal/project/hostsettings"
@@ -22,7 +23,6 @@ import (
 	"skep/internal/sites/sitecheck"
 	"skep/internal/stack/deploy/deployserver"
 	"skep/internal/sys/backoff"
-	"skep/internal/takeover"
 	"skep/store/loop"
 )
 

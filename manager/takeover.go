@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/takeover"
+	"skep/internal/docker/takeover"
 	"skep/model"
 	"skep/raft"
 	"skep/store"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"skep/api"
-	"skep/internal/takeover"
+	"skep/internal/docker/takeover"
 	"skep/model"
 	"skep/raft"
 	"skep/store"

@@ -9,9 +9,9 @@ import (
 
 	"skep/api"
 	"skep/internal/access/featuregate"
+	"skep/internal/docker/takeover"
 	"skep/internal/state"
 	"skep/internal/sys/version"
-	"skep/internal/takeover"
 	"skep/store"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/takeover"
 	"skep/internal/machine/pairing/pairingnode"
 	"skep/internal/project/reservednames"
 	"skep/internal/project/reservednames/reservednamesnode"
-	"skep/internal/takeover"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"skep/internal/docker/takeover"
 	"skep/internal/engine/localengine"
 	"skep/internal/sys/escape"
-	"skep/internal/takeover"
 )
 
 func takeoverCommand() *cobra.Command {

@@ -35,7 +35,7 @@ var floors = [][]string{
 	{"internal/health"},
 	{"internal/health/dashboard", "internal/stack"},
 	{"cli", "internal/machine"},
-	{"internal/takeover"},
+	{"internal/docker/takeover"},
 	{"manager"},
 	{"node"},
 	{"cmd"},

@@ -19,7 +19,7 @@ var machineView = []string{
 
 // pairingCode lists the directories and files that create, verify or dissolve pairs, or keep a part of their record.
 var pairingCode = []string{
-	"internal/engine/localengine", "internal/machine/pairing/pairingnode", "internal/machine/pairing/pairingserver", "internal/takeover",
+	"internal/engine/localengine", "internal/machine/pairing/pairingnode", "internal/machine/pairing/pairingserver", "internal/docker/takeover",
 	"internal/project/hostsettings", "internal/project/hostsettings/hostsettingsnode", "node/engine.go", "manager/dispatcher/engines.go", "manager/dispatcher/stopping.go",
 }
 
