@@ -35,11 +35,11 @@ func TestProbePackets(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1", "::1"} {
 		t.Run(addr, func(t *testing.T) {
 			t.Parallel()
-			engine, round := &probedEngine{addr: addr}, netprobe.NewRound()
+			engine, round := &probedEngine{addr: addr}, gossipwire.NewRound()
 			engine.socket.Store(1)
 			keys := []*api.EncryptionKey{{Subsystem: gossipwire.Subsystem, Key: make([]byte, 16)}}
 			gossip := func(round, id uint32) *skep.Probe {
-				sealed := must(netprobe.Seal(keys, round, id))
+				sealed := must(gossipwire.SealProbe(keys, round, id))
 				return &skep.Probe{Id: id, Channel: skep.Channel_CHANNEL_GOSSIP_UDP, Addr: addr, Port: 7946, Sealed: sealed}
 			}
 			steps, answers := make(chan *skep.NodeProbe, 1), make(chan *skep.NodeProbed)
