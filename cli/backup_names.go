@@ -26,7 +26,7 @@ func (a *app) findData(ctx context.Context, argument string) (string, error) {
 	options := compose.Options{Env: os.Environ()}
 	var swarm compose.Swarm
 	if project := compose.ProjectName(options); isPath && project != "" {
-		swarm, _ = a.stackClient().DescribeSwarm(ctx, project) // knownData reports an unreachable swarm
+		swarm, _ = a.deployClient().DescribeSwarm(ctx, project) // knownData reports an unreachable swarm
 	}
 	names := append([]string{argument}, compose.VolumeNames(ctx, options, argument, swarm.Stored)...)
 	if isPath {

@@ -260,8 +260,9 @@ func TestUnlockReadsStdinAndWaits(t *testing.T) {
 
 func TestUnlockPrefersEnvironment(t *testing.T) {
 	t.Parallel()
-	a := &console{In: strings.NewReader(wrongKey)}
-	if got, err := a.unlockKey(goodKey); err != nil || got != goodKey {
+	const inEnvironment, typed = "SWMKEY-1-AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE", "SWMKEY-1-AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI"
+	a := &console{In: strings.NewReader(typed)}
+	if got, err := a.unlockKey(inEnvironment); err != nil || got != inEnvironment {
 		t.Errorf("got %q, %v, want the one of the environment", got, err)
 	}
 }

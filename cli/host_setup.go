@@ -187,7 +187,9 @@ func (s *hostSetup) awaitReady(ctx context.Context, control api.ControlClient) (
 // runCommand runs another command of swarmctl over the open connection.
 func (a *app) runCommand(ctx context.Context, args ...string) error {
 	target := a.conn.flags
-	root := newRootCommand(newApp(Streams{In: a.In, Out: io.Discard, Err: a.Err}, a.conn))
+	quiet := newApp(Streams{In: a.In, Out: io.Discard, Err: a.Err}, a.conn)
+	quiet.newRoot = a.newRoot
+	root := a.newRoot(quiet)
 	a.conn.flags = target // declaring the flags has reset them
 	root.SetArgs(args)
 	return root.ExecuteContext(ctx)

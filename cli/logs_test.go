@@ -163,7 +163,11 @@ func TestLogsFlushUnderContinuousOutput(t *testing.T) {
 			conn, came := &inproc.Conn{}, &timedWriter{}
 			api.RegisterLogsServer(conn, logsFunc{serve: func(stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
 				for i := range int64(100) {
-					if err := stream.Send(&api.SubscribeLogsMessage{Messages: []*api.LogMessage{logLine("t1", i, "word\n")}}); err != nil {
+					word := &api.LogMessage{
+						Context: &api.LogContext{TaskId: "t1", NodeId: "m1"}, Timestamp: timestamppb.New(time.Unix(i, 0)),
+						Stream: api.LogStream_LOG_STREAM_STDOUT, Data: []byte("word\n"),
+					}
+					if err := stream.Send(&api.SubscribeLogsMessage{Messages: []*api.LogMessage{word}}); err != nil {
 						return err
 					}
 					time.Sleep(100 * time.Millisecond)

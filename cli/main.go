@@ -25,6 +25,8 @@ type app struct {
 	*console
 	conn   *connection
 	poller poller
+	// newRoot returns the tree of all commands, so that one command can run another.
+	newRoot func(*app) *cobra.Command
 }
 
 func newApp(streams Streams, conn *connection) *app {
@@ -41,7 +43,7 @@ func Main(ctx context.Context, args []string, streams Streams) int {
 }
 
 func (a *app) run(ctx context.Context, args []string) int {
-	a.conn.command = ctx
+	a.conn.command, a.newRoot = ctx, newRootCommand
 	root := newRootCommand(a)
 	acceptDays(root)
 	root.SetArgs(expandProjectFlags(root, args))

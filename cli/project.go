@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 
@@ -146,5 +147,5 @@ func serviceKey(stack, name string) string { return strings.TrimPrefix(name, sta
 
 // isProjectHere reports whether the project commands act on a stack without any flags.
 func isProjectHere(stack string) bool {
-	return compose.ProjectName(new(projectFlags).options()) == stack
+	return compose.ProjectName(compose.Options{Env: os.Environ()}) == stack
 }

@@ -5,14 +5,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"skep/api"
 )
 
 func TestServiceInspect(t *testing.T) {
 	t.Parallel()
-	d, err := draftOf(t, "--process", "web", "--stop-delay", "5s", "--stop-grace-period", "20s", "--update-parallelism", "2", "--update-order", "start-first",
-		"--update-delay", "1s", "--update-on-failure", "rollback", "--update-max-failure-ratio", "0.25", "--spread", "node.labels.zone", "--platform", "linux", "--replicas-max-per-node", "3")
-	if err != nil {
+	set := pflag.NewFlagSet("create", pflag.ContinueOnError)
+	flags := newSpecFlags(set)
+	if err := set.Parse([]string{"--process", "web", "--stop-delay", "5s", "--stop-grace-period", "20s", "--update-parallelism", "2", "--update-order", "start-first",
+		"--update-delay", "1s", "--update-on-failure", "rollback", "--update-max-failure-ratio", "0.25", "--spread", "node.labels.zone", "--platform", "linux", "--replicas-max-per-node", "3"}); err != nil {
+		t.Fatal(err)
+	}
+	d := newDraft(&api.ServiceSpec{}, nil, nil)
+	if err := flags.apply(t.Context(), d, nil); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"skep/internal/images/shipped/shippedclient"
 	"skep/internal/stack/deploy/deployclient"
 )
 
@@ -20,12 +21,23 @@ type deployer struct {
 
 func (a *app) newDeployer() *deployer {
 	d := &deployer{app: a, fileFlag: "-f"}
-	d.steps = &deployclient.Client{
+	d.steps = a.deployClient()
+	d.steps.Upload, d.steps.Report = a.uploader(), d
+	return d
+}
+
+// uploader returns the function with which a deploy uploads images.
+func (a *app) uploader() func(context.Context, *shippedclient.Push) (string, error) {
+	return func(ctx context.Context, p *shippedclient.Push) (string, error) { return a.push(ctx, p) }
+}
+
+// deployClient returns a client that can read what the swarm has of a stack. A deploy also needs its Upload and Report.
+func (a *app) deployClient() *deployclient.Client {
+	return &deployclient.Client{
 		Conn: currentConn{a.conn}, Retrying: patientConn{currentConn{a.conn}},
 		IsRemote: a.conn.isRemote, LocalNodeID: a.localNodeID, ListDeploys: a.listDeploys,
-		Progress: a.Err, Upload: a.push, Report: d,
+		Progress: a.Err,
 	}
-	return d
 }
 
 // stackClient returns the client for a command that reads no files, and so has no notes to remember.
