@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/cli/command"
 )
 
 // leaderWithPlan has the node w1, and accepts every repository.
@@ -45,12 +46,12 @@ func TestRemovalSaysWhoHadTheBackupKeys(t *testing.T) {
 		"no longer mount /mnt/backup": {Location: "/mnt/backup", KeyHolders: holder},
 		"node w1 may have had":        {Location: "/mnt/backup"},
 	} {
-		ctlOver(t.Context(), leaderWithPlan{plan: plan}, "node", "rm", "w1").expect(t, ExitOK, want)
-		ctlOver(t.Context(), leaderWithPlan{plan: plan}, "node", "prune", "--down-for", "1h").expect(t, ExitOK, want)
+		ctlOver(t.Context(), leaderWithPlan{plan: plan}, "node", "rm", "w1").expect(t, command.ExitOK, want)
+		ctlOver(t.Context(), leaderWithPlan{plan: plan}, "node", "prune", "--down-for", "1h").expect(t, command.ExitOK, want)
 	}
 	for _, plan := range []*skep.BackupPlan{nil, {Location: "/mnt/backup", KeyHolders: []string{"m1"}}} {
 		r := ctlOver(t.Context(), leaderWithPlan{plan: plan}, "node", "rm", "w1")
-		r.expect(t, ExitOK)
+		r.expect(t, command.ExitOK)
 		r.lacks(t, "credentials")
 	}
 }
@@ -68,8 +69,8 @@ func TestInitSaysThatTheStoredRecoveryFileIsStale(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := ctlOver(t.Context(), leader, "backup", "init", "s3:https://host/shop", "--env-file", env, "--key-out", filepath.Join(dir, "recovery.env"))
-		if r.expect(t, ExitOK); step.stale {
-			r.expect(t, ExitOK, "the copy that you have stored is stale")
+		if r.expect(t, command.ExitOK); step.stale {
+			r.expect(t, command.ExitOK, "the copy that you have stored is stale")
 		} else {
 			r.lacks(t, "stale")
 		}

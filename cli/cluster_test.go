@@ -12,11 +12,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/cli/command"
 	"skep/internal/sys/version"
 )
 
@@ -48,25 +48,25 @@ If a machine is lost:
   host-m3: no service would stop
   host-w1: no service would stop
 `, "$VERSION", version.String())
-		if r.status != ExitOK || r.out != want || r.errs != "" {
+		if r.status != command.ExitOK || r.out != want || r.errs != "" {
 			t.Errorf("exit status %d, output\n%s%s\nwant\n%s", r.status, r.out, r.errs, want)
 		}
 		s.locked(func() {
 			s.raft.Members[2].Reachability, s.raft.Members[2].UnreachableSince, s.raft.Members[2].Match = api.RaftMemberStatus_UNREACHABLE, time.Now().Add(-5*time.Minute), 58
 		})
-		s.ctl("cluster", "health").expect(t, ExitFailed,
+		s.ctl("cluster", "health").expect(t, command.ExitFailed,
 			"If another manager fails, nothing can be changed: 2 of 3 managers are reachable and 2 are needed.\n",
 			"host-m3   Unreachable (5 minutes ago)  10.0.0.3:4242  42 ",
 			"\nCritical: manager host-m3 is unreachable\n  why:  the leader has had no response from 10.0.0.3:4242 for 5 minutes:",
 			"\n  next: restart swarmd on host-m3")
 		s.locked(func() { s.raft.Members[1].Reachability = api.RaftMemberStatus_UNREACHABLE })
-		s.ctl("cluster", "health").expect(t, ExitUnavailable, "The swarm cannot be changed: 1 of 3 managers is reachable and 2 are needed.")
+		s.ctl("cluster", "health").expect(t, command.ExitUnavailable, "The swarm cannot be changed: 1 of 3 managers is reachable and 2 are needed.")
 	})
 }
 
 func TestStrictHealthAcceptsNotes(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "health", "--strict").expect(t, ExitOK, "Note: there is one manager")
+		s.ctl("cluster", "health", "--strict").expect(t, command.ExitOK, "Note: there is one manager")
 	})
 }
 
@@ -83,7 +83,7 @@ func TestHealthJSON(t *testing.T) {
 		if err := json.Unmarshal([]byte(r.out), &h); err != nil {
 			t.Fatalf("%v in %s", err, r.out)
 		}
-		if r.status != ExitFailed || r.errs != "" || h.State != "CRITICAL" || len(h.Managers) != 3 || h.Managers[2].Reachability != "UNREACHABLE" || len(h.Problems) != 1 || h.Problems[0].Next == "" {
+		if r.status != command.ExitFailed || r.errs != "" || h.State != "CRITICAL" || len(h.Managers) != 3 || h.Managers[2].Reachability != "UNREACHABLE" || len(h.Problems) != 1 || h.Problems[0].Next == "" {
 			t.Errorf("exit status %d, got %+v, want three managers, of which the last is unreachable, and one problem", r.status, h)
 		}
 	})
@@ -92,14 +92,14 @@ func TestHealthJSON(t *testing.T) {
 func TestHealthWithoutLeader(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.err, s.node.Leader, s.node.Message = noLeader(), false, "no manager leads yet" })
-		s.ctl("cluster", "health").expect(t, ExitUnavailable,
+		s.ctl("cluster", "health").expect(t, command.ExitUnavailable,
 			"The swarm cannot be changed: it has no leader.\n",
 			"m1         Reachable  10.0.0.1:4242", "(unknown)  Unknown    10.0.0.2:4242", "(unknown)  Unknown    10.0.0.3:4242",
 			"\nCritical: there is no leader\n  why:  no manager leads: host-m2 (10.0.0.2:4242)", `\nStart one of them`, "  next: start the missing managers",
 			"\nNote: this node is not ready\n  why:  no manager leads yet\n")
-		s.ctl("cluster", "health", "-o", "json").expect(t, ExitUnavailable, `"state": "NO_QUORUM"`)
+		s.ctl("cluster", "health", "-o", "json").expect(t, command.ExitUnavailable, `"state": "NO_QUORUM"`)
 		s.locked(func() { s.node.State = skep.StatusResponse_LOCKED })
-		s.ctl("cluster", "health").expect(t, ExitUnavailable, "This manager is locked.\n", "  next: unlock it with 'swarmctl cluster unlock'")
+		s.ctl("cluster", "health").expect(t, command.ExitUnavailable, "This manager is locked.\n", "  next: unlock it with 'swarmctl cluster unlock'")
 	})
 }
 
@@ -110,18 +110,18 @@ func TestHealthShowsRootRotation(t *testing.T) {
 		s.editCluster(func(c *api.Cluster) { c.RootCa.RootRotation = &api.RootRotation{CaCert: root} })
 		s.converge("m1")
 		s.editNode("w4", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
-		s.ctl("cluster", "health").expect(t, ExitOK,
+		s.ctl("cluster", "health").expect(t, command.ExitOK,
 			"One manager: if it fails, nothing can be changed.\n", "7305 days left",
 			"\nRoot CA rotation in progress: 1/6 nodes rotated; waiting for host-w4 (it is down), host-w1, host-w2 and 2 more\n",
 			"\nWarning: the root CA rotation is blocked by node host-w4\n")
-		s.ctl("cluster", "health", "--strict").expect(t, ExitFailed, "\nWarning: the root CA rotation is blocked")
+		s.ctl("cluster", "health", "--strict").expect(t, command.ExitFailed, "\nWarning: the root CA rotation is blocked")
 	})
 }
 
 func TestClusterInspect(t *testing.T) {
 	bubble(t, 3, 1, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE })
-		s.ctl("cluster", "inspect").expect(t, ExitOK,
+		s.ctl("cluster", "inspect").expect(t, command.ExitOK,
 			"Root certificate:      "+ca.HashOf([]byte("OLD")), "Autolock:              no",
 			"Manager:               host-m1 10.0.0.1:4242 Leader\n", "Manager:               host-m2 10.0.0.2:4242 Reachable\n", "Manager:               host-m3 10.0.0.3:4242 Unreachable\n")
 		s.editCluster(func(c *api.Cluster) {
@@ -129,9 +129,9 @@ func TestClusterInspect(t *testing.T) {
 			c.RootCa.RootRotation, c.RootCa.CaKey = &api.RootRotation{CaCert: newRoot(t), CaKey: []byte("KEY")}, []byte("KEY")
 		})
 		s.converge("w1")
-		s.ctl("cluster", "inspect").expect(t, ExitOK, "Root rotation:         1/4 nodes rotated; waiting for host-m1, host-m2, host-m3\n", "Autolock:              yes")
+		s.ctl("cluster", "inspect").expect(t, command.ExitOK, "Root rotation:         1/4 nodes rotated; waiting for host-m1, host-m2, host-m3\n", "Autolock:              yes")
 		r := s.ctl("cluster", "inspect", "-o", "json")
-		r.expect(t, ExitOK, `"auto_lock_managers": true`, `"root_rotation": {`)
+		r.expect(t, command.ExitOK, `"auto_lock_managers": true`, `"root_rotation": {`)
 		if strings.Contains(r.out, "ca_key") {
 			t.Errorf("output contains a key: %s", r.out)
 		}
@@ -140,12 +140,12 @@ func TestClusterInspect(t *testing.T) {
 
 func TestJoinTokenUsesReachableManager(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "join-token", "manager").expect(t, ExitOK,
+		s.ctl("cluster", "join-token", "manager").expect(t, command.ExitOK,
 			"SWARM_JOIN_TOKEN=SWMTKN-m swarmd --firewall-file /var/lib/skep/firewall.nft --engine /var/run/docker.sock --join-addr 10.0.0.1:4242\n",
 			`SWARMD_OPTS="--engine /var/run/docker.sock --join-addr 10.0.0.1:4242" in /etc/default/swarmd`)
 		s.locked(func() { s.raft.Leader, s.raft.Members[2].Reachability = 0, api.RaftMemberStatus_UNREACHABLE })
 		s.locked(func() { s.raft.Members[0].Reachability = api.RaftMemberStatus_UNREACHABLE })
-		s.ctl("cluster", "join-token", "worker").expect(t, ExitOK, "--join-addr 10.0.0.2:4242\n")
+		s.ctl("cluster", "join-token", "worker").expect(t, command.ExitOK, "--join-addr 10.0.0.2:4242\n")
 	})
 }
 
@@ -153,9 +153,9 @@ func TestJoinTokenRotatesOnlyItsRole(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		before := s.must("cluster join-token -q worker").out
 		s.must("cluster join-token --rotate manager")
-		s.ctl("cluster", "join-token", "--rotate", "wroker").expect(t, ExitError, `invalid role "wroker"`)
-		s.ctl("cluster", "join-token", "-q", "worker").expect(t, ExitOK, before)
-		s.ctl("cluster", "join-token", "--rotate", "worker").expect(t, ExitOK, "SWARM_JOIN_TOKEN=SWMTKN-new swarmd")
+		s.ctl("cluster", "join-token", "--rotate", "wroker").expect(t, command.ExitError, `invalid role "wroker"`)
+		s.ctl("cluster", "join-token", "-q", "worker").expect(t, command.ExitOK, before)
+		s.ctl("cluster", "join-token", "--rotate", "worker").expect(t, command.ExitOK, "SWARM_JOIN_TOKEN=SWMTKN-new swarmd")
 	})
 }
 
@@ -169,8 +169,8 @@ func TestClusterUpdate(t *testing.T) {
 		s := newSwarm(t, 1, 0)
 		s.ctl("cluster", "update", "--snapshot-interval", "5000", "--keep-entries", "100", "--keep-snapshots", "2", "--heartbeat-tick", "2", "--election-tick", "20",
 			"--taskhistory", "3", "--certexpiry", "24h", "--external-ca", "protocol=cfssl,url=https://ca.test/sign,cacert="+root+",label=x", "--external-ca", `"protocol=CFSSL","url=https://other.test/a,b"`).
-			expect(t, ExitOK, clusterID+"\n", "Raft ticks in effect: heartbeat 2, election 20.\n")
-		s.ctl("cluster", "inspect").expect(t, ExitOK, "heartbeat 2, election 20\n")
+			expect(t, command.ExitOK, clusterID+"\n", "Raft ticks in effect: heartbeat 2, election 20.\n")
+		s.ctl("cluster", "inspect").expect(t, command.ExitOK, "heartbeat 2, election 20\n")
 		spec := s.clusterNow().Spec
 		if r := spec.Raft; r.SnapshotInterval != 5000 || r.LogEntriesForSlowFollowers != 100 || r.KeepOldSnapshots != 2 || r.HeartbeatTick != 2 || r.ElectionTick != 20 {
 			t.Errorf("raft settings are %v", r)
@@ -179,44 +179,27 @@ func TestClusterUpdate(t *testing.T) {
 			c.ExternalCas[0].Options["label"] != "x" || c.ExternalCas[1].Url != "https://other.test/a,b" {
 			t.Errorf("CA settings are %v", c)
 		}
-		s.ctl("cluster", "update", "--external-ca", "").expect(t, ExitOK, clusterID)
+		s.ctl("cluster", "update", "--external-ca", "").expect(t, command.ExitOK, clusterID)
 		if got := s.clusterNow().Spec.CaConfig.ExternalCas; len(got) != 0 {
 			t.Errorf("external CAs are %v, want none", got)
 		}
-		s.ctl("cluster", "update", "--rotate-join-token", "worker").expect(t, ExitOK, clusterID)
-		s.ctl("cluster", "join-token", "-q", "worker").expect(t, ExitOK, "SWMTKN-new\n")
-		s.ctl("cluster", "update", "--taskhistory", "3").expect(t, ExitError, "no changes detected")
+		s.ctl("cluster", "update", "--rotate-join-token", "worker").expect(t, command.ExitOK, clusterID)
+		s.ctl("cluster", "join-token", "-q", "worker").expect(t, command.ExitOK, "SWMTKN-new\n")
+		s.ctl("cluster", "update", "--taskhistory", "3").expect(t, command.ExitError, "no changes detected")
 		for range 2 {
-			s.ctl("cluster", "update", "--local-data", "hold").expect(t, ExitOK, clusterID)
+			s.ctl("cluster", "update", "--local-data", "hold").expect(t, command.ExitOK, clusterID)
 		}
-		s.ctl("cluster", "update", "nowhere", "--taskhistory", "4").expect(t, ExitNotFound, `cluster "nowhere" not found`)
+		s.ctl("cluster", "update", "nowhere", "--taskhistory", "4").expect(t, command.ExitNotFound, `cluster "nowhere" not found`)
 	})
-}
-
-func TestParseExternalCA(t *testing.T) {
-	t.Parallel()
-	for value, want := range map[string]string{
-		"url=https://a":                               `unsupported protocol ""`,
-		"protocol=acme,url=https://a":                 `unsupported protocol "acme"`,
-		"protocol=cfssl":                              `url "" does not begin with https://`,
-		"protocol=cfssl,url=http://a":                 `url "http://a" does not begin with https://`,
-		"protocol=cfssl,nonsense":                     `"nonsense" is not KEY=VALUE`,
-		`protocol=cfssl,"url`:                         "is not protocol=cfssl,url=",
-		"protocol=cfssl,url=https://a,cacert=nowhere": "open nowhere",
-	} {
-		if got, err := parseExternalCA(value); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, %v; want an error with %q", value, got, err, want)
-		}
-	}
 }
 
 func TestAutolockPrintsUnlockKey(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "unlock-key").expect(t, ExitError, "autolock is disabled; enable it with 'swarmctl cluster update --autolock'")
+		s.ctl("cluster", "unlock-key").expect(t, command.ExitError, "autolock is disabled; enable it with 'swarmctl cluster update --autolock'")
 		r := s.ctl("cluster", "update", "--autolock")
 		const first = goodKey
-		r.expect(t, ExitOK, clusterID+"\nUnlock key: "+first+"\n", "Store this key safely")
-		s.ctl("cluster", "update", "--autolock").expect(t, ExitError, "no changes detected")
+		r.expect(t, command.ExitOK, clusterID+"\nUnlock key: "+first+"\n", "Store this key safely")
+		s.ctl("cluster", "update", "--autolock").expect(t, command.ExitError, "no changes detected")
 		if r := s.ctl("cluster", "unlock-key", "-q"); r.out != first+"\n" || r.errs != "" {
 			t.Errorf("got %q and %q, want the key alone", r.out, r.errs)
 		}
@@ -224,8 +207,8 @@ func TestAutolockPrintsUnlockKey(t *testing.T) {
 		if r := s.ctl("cluster", "unlock-key", "-q", "--rotate"); r.out != second+"\n" {
 			t.Errorf("got %q, want a new key", r.out)
 		}
-		s.ctl("cluster", "update", "--rotate-unlock-key").expect(t, ExitOK, clusterID+"\nUnlock key: SWMKEY-1-Ag")
-		s.ctl("cluster", "update", "--autolock=false").expect(t, ExitOK, clusterID+"\n")
+		s.ctl("cluster", "update", "--rotate-unlock-key").expect(t, command.ExitOK, clusterID+"\nUnlock key: SWMKEY-1-Ag")
+		s.ctl("cluster", "update", "--autolock=false").expect(t, command.ExitOK, clusterID+"\n")
 		if s.clusterNow().Spec.EncryptionConfig.AutoLockManagers {
 			t.Error("autolock is still enabled")
 		}
@@ -234,7 +217,7 @@ func TestAutolockPrintsUnlockKey(t *testing.T) {
 
 func TestUnlockReadsStdinAndWaits(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.with(t.Context(), goodKey, "cluster", "unlock").expect(t, ExitError, "this node is not locked")
+		s.with(t.Context(), goodKey, "cluster", "unlock").expect(t, command.ExitError, "this node is not locked")
 		s.locked(func() { s.node.State = skep.StatusResponse_LOCKED })
 		for typed, want := range map[string]string{
 			"\n":         "no unlock key was given",
@@ -242,29 +225,20 @@ func TestUnlockReadsStdinAndWaits(t *testing.T) {
 			"SWMKEY-1-a": "it may have been cut off",
 			wrongKey:     "the key does not fit",
 		} {
-			s.with(t.Context(), typed, "cluster", "unlock").expect(t, ExitError, want)
+			s.with(t.Context(), typed, "cluster", "unlock").expect(t, command.ExitError, want)
 		}
 		r := s.with(t.Context(), "", "cluster", "unlock", goodKey)
-		r.expect(t, ExitError, "do not pass the key as an argument")
+		r.expect(t, command.ExitError, "do not pass the key as an argument")
 		if strings.Contains(r.errs, goodKey) {
 			t.Errorf("output echoes the key: %s", r.errs)
 		}
 		start := time.Now()
 		r = s.with(t.Context(), "Unlock key: "+goodKey+"\n", "cluster", "unlock")
-		r.expect(t, ExitOK, "manager: reads its log\n", "manager: unlocked\n")
+		r.expect(t, command.ExitOK, "manager: reads its log\n", "manager: unlocked\n")
 		if waited := time.Since(start); waited != 2*time.Second || r.out != "" {
 			t.Errorf("returned after %s with %q, want 2s and nothing", waited, r.out)
 		}
 	})
-}
-
-func TestUnlockPrefersEnvironment(t *testing.T) {
-	t.Parallel()
-	const inEnvironment, typed = "SWMKEY-1-AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE", "SWMKEY-1-AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI"
-	a := &console{In: strings.NewReader(typed)}
-	if got, err := a.unlockKey(inEnvironment); err != nil || got != inEnvironment {
-		t.Errorf("got %q, %v, want the one of the environment", got, err)
-	}
 }
 
 func TestRotateCAReportsProgress(t *testing.T) {
@@ -279,7 +253,7 @@ func TestRotateCAReportsProgress(t *testing.T) {
 		s.after(18*time.Second, s.adopt)
 		start := time.Now()
 		r := s.ctl("cluster", "rotate-ca")
-		r.expect(t, ExitOK, s.clusterNow().RootCa.CaCertHash+"\n",
+		r.expect(t, command.ExitOK, s.clusterNow().RootCa.CaCertHash+"\n",
 			": 0/3 nodes rotated\n", ": 1/3 nodes", ": 2/3 nodes rotated\n",
 			": 2/3 nodes rotated; waiting for host-w2 (it is down); timeout in ",
 			"waiting for a manager: no manager leads", ": 2/3 nodes",
@@ -294,15 +268,15 @@ func TestRotateCAReportsProgress(t *testing.T) {
 
 func TestRotateCATimeout(t *testing.T) {
 	bubble(t, 1, 2, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "rotate-ca", "--timeout", "12s").expect(t, ExitTimeout,
+		s.ctl("cluster", "rotate-ca", "--timeout", "12s").expect(t, command.ExitTimeout,
 			"Error: timed out after 12s waiting for the root CA rotation: 0/3 nodes rotated; waiting for host-m1, host-w1, host-w2\nThe operation continues, see 'swarmctl cluster health'.")
 		target := ca.HashOf(s.clusterNow().RootCa.RootRotation.CaCert)
-		if r := s.ctl("cluster", "rotate-ca", "--cancel"); r.status != ExitOK || r.out != ca.HashOf([]byte("OLD"))+"\n" {
+		if r := s.ctl("cluster", "rotate-ca", "--cancel"); r.status != command.ExitOK || r.out != ca.HashOf([]byte("OLD"))+"\n" {
 			t.Errorf("exit status %d, got %q, want the digest of the old root", r.status, r.out+r.errs)
 		}
-		s.ctl("cluster", "rotate-ca", "--cancel").expect(t, ExitError, "nothing to cancel")
+		s.ctl("cluster", "rotate-ca", "--cancel").expect(t, command.ExitError, "nothing to cancel")
 		r := s.ctl("cluster", "rotate-ca", "--detach")
-		if now := ca.HashOf(s.clusterNow().RootCa.RootRotation.CaCert); r.status != ExitOK || r.out != now+"\n" || now == target {
+		if now := ca.HashOf(s.clusterNow().RootCa.RootRotation.CaCert); r.status != command.ExitOK || r.out != now+"\n" || now == target {
 			t.Errorf("exit status %d, got %q, want the digest of another new root at once", r.status, r.out)
 		}
 	})
@@ -311,9 +285,9 @@ func TestRotateCATimeout(t *testing.T) {
 func TestRotateCASupersededOrCancelled(t *testing.T) {
 	bubble(t, 1, 2, func(t *testing.T, s *swarm) {
 		s.after(2*time.Second, func() { s.editCluster(func(c *api.Cluster) { c.RootCa.RootRotation.CaCert = newRoot(t) }) })
-		s.ctl("cluster", "rotate-ca").expect(t, ExitFailed, "superseded by a rotation to root certificate sha256:")
+		s.ctl("cluster", "rotate-ca").expect(t, command.ExitFailed, "superseded by a rotation to root certificate sha256:")
 		s.after(2*time.Second, func() { s.editCluster(func(c *api.Cluster) { c.RootCa.RootRotation = nil }) })
-		s.ctl("cluster", "rotate-ca").expect(t, ExitFailed, "the rotation was cancelled: the root certificate is still "+ca.HashOf([]byte("OLD")))
+		s.ctl("cluster", "rotate-ca").expect(t, command.ExitFailed, "the rotation was cancelled: the root certificate is still "+ca.HashOf([]byte("OLD")))
 	})
 }
 
@@ -329,18 +303,18 @@ func TestRotateCAToGivenRoot(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t, 1, 0)
-		s.ctl("cluster", "rotate-ca", "-d", "--ca-cert", cert, "--ca-key", key).expect(t, ExitOK, ca.HashOf(bundle)+"\n")
+		s.ctl("cluster", "rotate-ca", "-d", "--ca-cert", cert, "--ca-key", key).expect(t, command.ExitOK, ca.HashOf(bundle)+"\n")
 		if r := s.clusterNow().RootCa.RootRotation; string(r.CaKey) != "KEY" {
 			t.Errorf("the rotation is %v, want the key that was given", r)
 		}
-		s.ctl("cluster", "rotate-ca", "-d", "--ca-cert", cert, "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, ExitOK, ca.HashOf(bundle)+"\n")
+		s.ctl("cluster", "rotate-ca", "-d", "--ca-cert", cert, "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, command.ExitOK, ca.HashOf(bundle)+"\n")
 		if got := s.clusterNow().Spec.CaConfig.ExternalCas; len(got) != 1 || got[0].Url != "https://a/b" {
 			t.Errorf("external CAs are %v, want the one that was given", got)
 		}
-		s.ctl("cluster", "rotate-ca", "--ca-key", key).expect(t, ExitError, "--ca-key requires --ca-cert")
-		s.ctl("cluster", "rotate-ca", "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, ExitError, "--external-ca requires --ca-cert")
-		s.ctl("cluster", "rotate-ca", "--cancel", "--ca-cert", cert).expect(t, ExitError, "--cancel cannot be combined")
-		s.ctl("cluster", "rotate-ca", "--ca-cert", filepath.Join(dir, "none")).expect(t, ExitError, "--ca-cert: open ")
+		s.ctl("cluster", "rotate-ca", "--ca-key", key).expect(t, command.ExitError, "--ca-key requires --ca-cert")
+		s.ctl("cluster", "rotate-ca", "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, command.ExitError, "--external-ca requires --ca-cert")
+		s.ctl("cluster", "rotate-ca", "--cancel", "--ca-cert", cert).expect(t, command.ExitError, "--cancel cannot be combined")
+		s.ctl("cluster", "rotate-ca", "--ca-cert", filepath.Join(dir, "none")).expect(t, command.ExitError, "--ca-cert: open ")
 	})
 }
 
@@ -348,7 +322,7 @@ func TestWorkerLeave(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.node.NodeId, s.node.Manager, s.node.Leader, s.node.Addr = "w1", false, false, "" })
 		r := s.ctl("cluster", "leave")
-		r.expect(t, ExitOK, "This node has left the swarm.\n", "leave: stops its tasks\n", "leave: leaves the other managers\n", "leave: removes what is on disk\n")
+		r.expect(t, command.ExitOK, "This node has left the swarm.\n", "leave: stops its tasks\n", "leave: leaves the other managers\n", "leave: removes what is on disk\n")
 		if len(s.left) != 1 || s.left[0].Force {
 			t.Errorf("received %v, want one request without force", s.left)
 		}
@@ -357,18 +331,18 @@ func TestWorkerLeave(t *testing.T) {
 
 func TestManagerLeaveRequiresForce(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
-		s.with(t.Context(), "y\n", "cluster", "leave").expect(t, ExitError,
+		s.with(t.Context(), "y\n", "cluster", "leave").expect(t, command.ExitError,
 			"Error: this node is a manager: the remaining 2 could not tolerate a failure.\nDemote it first with 'swarmctl node demote m1', or use --force.\n")
 		if len(s.left) != 0 {
 			t.Errorf("unexpected leave requests: %v", s.left)
 		}
-		s.ctl("cluster", "leave", "--force").expect(t, ExitOK, "This node has left the swarm.")
+		s.ctl("cluster", "leave", "--force").expect(t, command.ExitOK, "This node has left the swarm.")
 	})
 }
 
 func TestLastManagerLeave(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "leave").expect(t, ExitError, "it is the only one. Leaving destroys the swarm", "\nUse --force to leave anyway.\n")
+		s.ctl("cluster", "leave").expect(t, command.ExitError, "it is the only one. Leaving destroys the swarm", "\nUse --force to leave anyway.\n")
 	})
 }
 
@@ -376,58 +350,8 @@ func TestLeaveInterrupted(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
-		s.with(ctx, "", "cluster", "leave", "--force").expect(t, ExitInterrupted, "interrupted; the node is still leaving")
+		s.with(ctx, "", "cluster", "leave", "--force").expect(t, command.ExitInterrupted, "interrupted; the node is still leaving")
 	})
-}
-
-func TestDescribeLeave(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		why                   string
-		managers, unreachable int
-		want                  string
-	}{
-		{"last manager", 1, 0, "Leaving destroys the swarm"},
-		{"two become one", 2, 0, "only one manager would remain"},
-		{"three become two", 3, 0, "the remaining 2 could not tolerate a failure"},
-		{"five become four", 5, 0, "the remaining 4 could lose 1"},
-		{"quorum would be lost", 3, 1, "lose its quorum (2 managers remaining, 2 needed, 1 reachable)"},
-	} {
-		h := &skep.ClusterHealthResponse{Voters: uint32(c.managers)}
-		for i := range c.managers {
-			m := &skep.ManagerHealth{NodeId: "m", Reachability: skep.ManagerHealth_REACHABLE}
-			if i > 0 {
-				m.NodeId = "other"
-			}
-			if i > c.managers-1-c.unreachable {
-				m.Reachability = skep.ManagerHealth_UNREACHABLE
-			}
-			h.Managers = append(h.Managers, m)
-		}
-		if got, last := describeLeave(h, "m"); !strings.Contains(got, c.want) || last != (c.managers == 1) {
-			t.Errorf("%s: got %q, last: %v; want %q", c.why, got, last, c.want)
-		}
-	}
-}
-
-func TestConfirmDefaultsToNo(t *testing.T) {
-	t.Parallel()
-	for typed, want := range map[string]bool{"y\n": true, "YES\n": true, "": false, "\n": false, "no\n": false, "yep\n": false} {
-		var out strings.Builder
-		if got, err := confirm(strings.NewReader(typed), &out, "Leave?"); err != nil || got != want || out.String() != "Leave? [y/N] " {
-			t.Errorf("%q: got %v, %v after %q; want %v", typed, got, err, out.String(), want)
-		}
-	}
-}
-
-func TestTimeLeft(t *testing.T) {
-	t.Parallel()
-	now := time.Now()
-	for left, want := range map[time.Duration]string{-1: "expired", 0: "expired", time.Minute: "1 minute left", 49 * time.Hour: "2 days left"} {
-		if got := timeLeft(now, timestamppb.New(now.Add(left))); got != want {
-			t.Errorf("%s: got %q, want %q", left, got, want)
-		}
-	}
 }
 
 func TestRaftTicksAreClamped(t *testing.T) {
@@ -440,7 +364,7 @@ func TestRaftTicksAreClamped(t *testing.T) {
 			{"9", "25", "heartbeat 3, election 25 (clamped from 9 and 25)"},
 			{"1", "4294967295", "heartbeat 1, election 250 (clamped from 1 and 4294967295)"},
 		} {
-			s.ctl("cluster", "update", "--heartbeat-tick", c.heartbeat, "--election-tick", c.election).expect(t, ExitOK, c.want)
+			s.ctl("cluster", "update", "--heartbeat-tick", c.heartbeat, "--election-tick", c.election).expect(t, command.ExitOK, c.want)
 		}
 	})
 }

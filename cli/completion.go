@@ -12,6 +12,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"skep/api/skep"
+	"skep/cli/command"
+	"skep/cli/datacmd"
+	"skep/cli/servicecmd"
+	"skep/cli/stackcmd"
 	"skep/internal/data/claims"
 	"skep/internal/project/compose"
 	"skep/internal/sys/escape"
@@ -21,7 +25,7 @@ const completionTimeout = 2 * time.Second
 
 // addCompletion makes c and its subcommands complete the arguments and flags that their help calls SERVICE, NODE and
 // so on. Cobra keeps the functions for the life of the process, so only a request for completions calls this.
-func (a *app) addCompletion(c *cobra.Command) {
+func addCompletion(a *command.App, c *cobra.Command) {
 	kinds := []string{"SERVICE", "JOB", "STACK", "NODE", "VOLUME", "CONTEXT"}
 	words := strings.FieldsFunc(c.Use, func(r rune) bool { return !unicode.IsUpper(r) })
 	if i := slices.IndexFunc(words, func(word string) bool { return slices.Contains(kinds, word) }); i >= 0 {
@@ -30,7 +34,7 @@ func (a *app) addCompletion(c *cobra.Command) {
 			if len(args) > 0 && !repeats {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return a.completer(words[i])(c, args, prefix)
+			return completer(a, words[i])(c, args, prefix)
 		}
 	}
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
@@ -39,20 +43,20 @@ func (a *app) addCompletion(c *cobra.Command) {
 			kind = named
 		}
 		if slices.Contains(kinds, kind) {
-			_ = c.RegisterFlagCompletionFunc(f.Name, a.completer(kind)) // the flag exists
+			_ = c.RegisterFlagCompletionFunc(f.Name, completer(a, kind)) // the flag exists
 		}
 	})
 	for _, sub := range c.Commands() {
-		a.addCompletion(sub)
+		addCompletion(a, sub)
 	}
 }
 
-func (a *app) completer(kind string) cobra.CompletionFunc {
+func completer(a *command.App, kind string) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 		defer cancel()
-		a.conn.command, a.conn.notices, a.conn.unattended = ctx, io.Discard, true
-		names := slices.DeleteFunc(a.namesOfKind(ctx, c, kind), func(name string) bool {
+		a.Conn.Command, a.Conn.Notices, a.Conn.Unattended = ctx, io.Discard, true
+		names := slices.DeleteFunc(namesOfKind(ctx, a, c, kind), func(name string) bool {
 			plain := name != "" && escape.Argument(name) == name // the shell evaluates completions
 			return !plain || !strings.HasPrefix(name, prefix) || slices.Contains(args, name)
 		})
@@ -62,64 +66,56 @@ func (a *app) completer(kind string) cobra.CompletionFunc {
 }
 
 // namesOfKind ignores errors, because a completion has no way to show them.
-func (a *app) namesOfKind(ctx context.Context, c *cobra.Command, kind string) (names []string) {
+func namesOfKind(ctx context.Context, a *command.App, c *cobra.Command, kind string) (names []string) {
 	if kind == "CONTEXT" {
-		if file, err := loadContexts(); err == nil {
+		if file, err := command.LoadContexts(); err == nil {
 			for _, stored := range file.Contexts {
 				names = append(names, stored.Name)
 			}
 		}
-		return append(names, defaultContext)
+		return append(names, command.DefaultContext)
 	}
 	if kind == "SERVICE" && c.Flags().Lookup("project-name") != nil {
-		return a.projectKeys(ctx, c.Flags())
+		return projectKeys(ctx, a, c.Flags())
 	}
-	control, err := a.conn.control()
+	control, err := a.Conn.Control()
 	if err != nil {
 		return nil
 	}
-	services := serviceFinder(control)
+	services := command.ServiceFinder(control)
 	switch kind {
 	case "NODE":
-		return nodeFinder(control).allNames(ctx)
+		return command.NodeFinder(control).AllNames(ctx)
 	case "VOLUME":
-		local, _ := skep.NewVolumeClaimsClient(a.conn.grpc).ListClaims(ctx, &skep.ListClaimsRequest{})
+		local, _ := skep.NewVolumeClaimsClient(a.Conn.GRPC).ListClaims(ctx, &skep.ListClaimsRequest{})
 		for _, claim := range local.GetClaims() {
 			names = append(names, claim.Volume)
 		}
-		return append(names, a.volumeFinder(control).allNames(ctx)...)
+		return append(names, datacmd.VolumeFinder(a, control).AllNames(ctx)...)
 	case "JOB":
-		services = jobFinder(control)
+		services = servicecmd.JobFinder(control)
 	case "STACK":
-		services.name = claims.StackOf
+		services.Name = claims.StackOf
 	}
-	return services.allNames(ctx)
-}
-
-func (f finder[T]) allNames(ctx context.Context) (names []string) {
-	items, _ := f.list(ctx, query{})
-	for _, item := range items {
-		names = append(names, f.name(item))
-	}
-	return names
+	return services.AllNames(ctx)
 }
 
 // projectKeys returns the services in the project's files or, without valid files, the deployed ones.
-func (a *app) projectKeys(ctx context.Context, set *pflag.FlagSet) (keys []string) {
-	project := projectFlags{profiles: []string{"*"}}
-	project.name, _ = set.GetString("project-name")
-	project.files, _ = set.GetStringArray("file")
-	project.envFiles, _ = set.GetStringArray("env-file")
-	project.files = project.files[:len(project.files)/2] // cobra parses the flags twice
-	if files, err := compose.Load(ctx, project.options()); err == nil {
+func projectKeys(ctx context.Context, a *command.App, set *pflag.FlagSet) (keys []string) {
+	project := stackcmd.ProjectFlags{Profiles: []string{"*"}}
+	project.Name, _ = set.GetString("project-name")
+	project.Files, _ = set.GetStringArray("file")
+	project.EnvFiles, _ = set.GetStringArray("env-file")
+	project.Files = project.Files[:len(project.Files)/2] // cobra parses the flags twice
+	if files, err := compose.Load(ctx, project.Options()); err == nil {
 		for _, s := range files.Services {
-			keys = append(keys, serviceKey(files.Name, s.Spec.Annotations.Name))
+			keys = append(keys, stackcmd.ServiceKey(files.Name, s.Spec.Annotations.Name))
 		}
 		return keys
 	}
-	stack, services, _ := a.projectServices(ctx, project)
+	stack, services, _ := stackcmd.ProjectServices(ctx, a, project)
 	for _, s := range services {
-		keys = append(keys, serviceKey(stack, serviceName(s)))
+		keys = append(keys, stackcmd.ServiceKey(stack, command.ServiceName(s)))
 	}
 	return keys
 }

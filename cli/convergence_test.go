@@ -14,6 +14,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/cli/command"
+	"skep/cli/output"
 	"skep/internal/service/converge"
 	"skep/store"
 )
@@ -32,8 +34,8 @@ func (c *meteredConn) Invoke(ctx context.Context, method string, request, respon
 
 func (c *meteredConn) ctl(t *testing.T, line string) result {
 	var out, errs strings.Builder
-	a := newApp(Streams{Out: &out, Err: &errs}, &connection{grpc: c})
-	code := a.run(t.Context(), strings.Fields(line))
+	a := command.NewApp(output.Streams{Out: &out, Err: &errs}, &command.Connection{GRPC: c})
+	code := run(t.Context(), a, strings.Fields(line))
 	return result{code, out.String(), errs.String()}
 }
 
@@ -57,13 +59,13 @@ func TestStatusOfServices(t *testing.T) {
 		s := newSwarm(t, 1, 0)
 		conn := &meteredConn{ClientConnInterface: s.conn}
 		s.deploy("", &api.TaskStatus{State: api.TaskState_RUNNING})
-		conn.ctl(t, "service update web --constraint node.role==manager").expect(t, ExitOK, "web: 1/1 running\n")
+		conn.ctl(t, "service update web --constraint node.role==manager").expect(t, command.ExitOK, "web: 1/1 running\n")
 		conn.ctl(t, "service create each --image web --mode global --constraint node.role==worker").
-			expect(t, ExitOK, "Warning: service each: no eligible node: 1 not matching node.role==worker\n")
-		conn.ctl(t, "service update -d each --force").expect(t, ExitOK, "Warning: service each: no eligible node")
+			expect(t, command.ExitOK, "Warning: service each: no eligible node: 1 not matching node.role==worker\n")
+		conn.ctl(t, "service update -d each --force").expect(t, command.ExitOK, "Warning: service each: no eligible node")
 		s.editNode("m1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
-		conn.ctl(t, "service ls").expect(t, ExitOK, "each", "0/0", "no eligible node", "web", "0/1", "web.1: node host-m1 is down\n")
-		conn.ctl(t, "service wait web --timeout 1s").expect(t, ExitTimeout, "timed out after 1s waiting for service web to converge: 0/1 running")
+		conn.ctl(t, "service ls").expect(t, command.ExitOK, "each", "0/0", "no eligible node", "web", "0/1", "web.1: node host-m1 is down\n")
+		conn.ctl(t, "service wait web --timeout 1s").expect(t, command.ExitTimeout, "timed out after 1s waiting for service web to converge: 0/1 running")
 	})
 }
 
@@ -73,7 +75,7 @@ func TestServiceListDoesNotDownloadTasks(t *testing.T) {
 	s := newSwarm(t, 1, 0)
 	s.deploy("--replicas 20 -e A="+strings.Repeat("x", envSize), &api.TaskStatus{State: api.TaskState_PENDING, Err: "no suitable node"})
 	conn := &meteredConn{ClientConnInterface: s.conn}
-	conn.ctl(t, "service ls").expect(t, ExitOK, "0/20", "no suitable node")
+	conn.ctl(t, "service ls").expect(t, command.ExitOK, "0/20", "no suitable node")
 	if conn.received > envSize+1000 {
 		t.Errorf("received %d bytes, want little more than one spec of %d", conn.received, envSize)
 	}
@@ -90,7 +92,7 @@ func TestJobListShowsWhyAJobFailed(t *testing.T) {
 			DesiredState: api.TaskState_SHUTDOWN, Status: &api.TaskStatus{State: api.TaskState_FAILED, Err: "no database"},
 		})
 	})
-	s.ctl("job", "ls").expect(t, ExitOK, "0/1", "once.0: no database; it will not be restarted\n")
+	s.ctl("job", "ls").expect(t, command.ExitOK, "0/1", "once.0: no database; it will not be restarted\n")
 }
 
 func TestWaitRestartsStabilityCheckForNewTask(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/cli/command"
 )
 
 // fault is what happens to one call on its way to the leader and back.
@@ -137,8 +138,8 @@ func TestExitStatusIsTrueWhenTheLeaderFails(t *testing.T) {
 		"with its manager":               {starts: []fault{managerKilled}, started: 1},
 		"before it has the request":      {starts: []fault{requestLost}, started: 1},
 		"and takes the request late":     {starts: []fault{arrivesLate}, started: 1},
-		"and the next one refuses":       {starts: []fault{requestLost, refused}, status: ExitError},
-		"again and again":                {starts: []fault{requestLost, requestLost, requestLost}, status: ExitError},
+		"and the next one refuses":       {starts: []fault{requestLost, refused}, status: command.ExitError},
+		"again and again":                {starts: []fault{requestLost, requestLost, requestLost}, status: command.ExitError},
 	} {
 		for _, command := range []string{"volume move data --to b --yes", "volume restore data --yes"} {
 			t.Run(command+" "+name, func(t *testing.T) {
@@ -154,16 +155,16 @@ func TestExitStatusIsTrueWhenTheLeaderFails(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		leader := &faultyLeader{starts: []fault{requestLost}, polls: unreachable}
-		ctlOver(t.Context(), leader, "backup", "run").expect(t, ExitOK)
+		ctlOver(t.Context(), leader, "backup", "run").expect(t, command.ExitOK)
 	})
 }
 
 func TestRestoreShowsItsWarnings(t *testing.T) {
 	t.Parallel()
-	for _, command := range []string{"volume restore data --yes", "volume restores", "volume cancel-restore data"} {
+	for _, commandLine := range []string{"volume restore data --yes", "volume restores", "volume cancel-restore data"} {
 		leader := &faultyLeader{started: 1, warnings: []string{"node a is in doubt"}}
-		r := ctlOver(t.Context(), leader, strings.Fields(command)...)
-		r.expect(t, ExitOK, "Warning: node a is in doubt")
+		r := ctlOver(t.Context(), leader, strings.Fields(commandLine)...)
+		r.expect(t, command.ExitOK, "Warning: node a is in doubt")
 		r.lacks(t, "unchanged")
 	}
 }

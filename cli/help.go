@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"skep/cli/command"
 )
 
 const connectionHelp = `swarmctl uses the first of: --socket, --server, --context, $SWARM_SOCKET,
@@ -20,7 +22,7 @@ func customizeHelp(root *cobra.Command) {
 		c.Flags().VisitAll(omitBooleanValues)
 		help(c, args)
 		if c == root {
-			fmt.Fprintf(c.OutOrStdout(), "\n%s\n\n%s\n", connectionHelp, exitHelp)
+			fmt.Fprintf(c.OutOrStdout(), "\n%s\n\n%s\n", connectionHelp, command.ExitHelp)
 		}
 	})
 }
@@ -73,22 +75,4 @@ func groupCommands(c *cobra.Command) {
 			}
 		}
 	}
-}
-
-// intendedCommand suggests what to run instead of a subcommand that c lacks but that people guess.
-// It returns "" for any other name.
-func intendedCommand(c *cobra.Command, name string) string {
-	switch strings.TrimPrefix(c.CommandPath()+" "+name, "swarmctl ") {
-	case "deploy":
-		return "'swarmctl up'"
-	case "init":
-		return "'swarmctl cluster init USER@HOST'"
-	case "upgrade":
-		return "'swarmctl cluster upgrade'"
-	case "dashboard":
-		return "'swarmctl ui open'"
-	case "restore", "backup restore":
-		return "'swarmctl volume restore VOLUME', or for a lost swarm 'swarmctl cluster init USER@HOST --restore FILE'"
-	}
-	return ""
 }

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"skep/cli/command"
+	"skep/cli/output"
 )
 
 func TestClusterInitChangesNothingBeforeItsChecksPass(t *testing.T) {
@@ -39,8 +42,8 @@ esac`
 		"ssh://root@localhost --advertise-addr eth1 --dry-run":                                 `== Set SWARMD_OPTS="--engine /var/run/docker.sock --advertise-addr eth1"`,
 	} {
 		var out bytes.Buffer
-		got := Main(t.Context(), strings.Fields("cluster init "+args), Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-		if !strings.Contains(out.String(), want) || (got == ExitOK) != strings.HasSuffix(args, "--dry-run") {
+		got := Main(t.Context(), strings.Fields("cluster init "+args), output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		if !strings.Contains(out.String(), want) || (got == command.ExitOK) != strings.HasSuffix(args, "--dry-run") {
 			t.Errorf("%s: got status %d and %q, want %q", args, got, out.String(), want)
 		}
 	}
@@ -63,12 +66,12 @@ func TestSudoWithAPasswordHasARemedy(t *testing.T) {
 	}
 	t.Setenv("PATH", dir)
 	t.Setenv("XDG_CONFIG_HOME", dir)
-	expect := func(command string) {
+	expect := func(commandLine string) {
 		t.Helper()
 		var out bytes.Buffer
-		got := Main(t.Context(), strings.Fields("cluster init ssh://pi@localhost:2222"), Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-		want := `  ssh -t "ssh://pi@localhost:2222" "` + command + `echo pi ALL=NOPASSWD:ALL >>/etc/sudoers.d/skep && chmod 440 /etc/sudoers.d/skep'"` + "\n"
-		if got == ExitOK || !strings.Contains(out.String(), want) {
+		got := Main(t.Context(), strings.Fields("cluster init ssh://pi@localhost:2222"), output.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		want := `  ssh -t "ssh://pi@localhost:2222" "` + commandLine + `echo pi ALL=NOPASSWD:ALL >>/etc/sudoers.d/skep && chmod 440 /etc/sudoers.d/skep'"` + "\n"
+		if got == command.ExitOK || !strings.Contains(out.String(), want) {
 			t.Errorf("got status %d and %s\nwant %s", got, &out, want)
 		}
 	}

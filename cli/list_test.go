@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/cli/command"
 	"skep/store"
 )
 
@@ -35,16 +36,16 @@ func TestListFilterAndFormat(t *testing.T) {
 		{"secret ls -f label=a=c -o json", "", "[]\n"},
 		{"cluster ls", "json", `{"ID":"cluster0","Labels":"","Name":"default"}` + "\n"},
 	} {
-		if r := s.ctl(append(strings.Fields(c.command), "--format", c.format)...); r.status != ExitOK || r.out != c.want {
+		if r := s.ctl(append(strings.Fields(c.command), "--format", c.format)...); r.status != command.ExitOK || r.out != c.want {
 			t.Errorf("%s --format %q: got %+v, want %q", c.command, c.format, r, c.want)
 		}
 	}
 	long := strings.Repeat("x", 50)
 	s.must("service create -d long --image " + long)
-	s.must("service ls").expect(t, ExitOK, "x…")
-	s.must("service ls --no-trunc").expect(t, ExitOK, long)
-	s.ctl("service", "ls", "-f", "colour=red").expect(t, ExitError, "id, label, mode or name")
-	s.ctl("service", "ls", "-q", "-f", "name=").expect(t, ExitError, "invalid filter")
-	s.ctl("node", "ls", "-f", "role=master").expect(t, ExitError, "choose manager or worker")
-	s.ctl("service", "ls", "--format", "{{.Title}}").expect(t, ExitError, "Title", "The fields are .Error, .ID")
+	s.must("service ls").expect(t, command.ExitOK, "x…")
+	s.must("service ls --no-trunc").expect(t, command.ExitOK, long)
+	s.ctl("service", "ls", "-f", "colour=red").expect(t, command.ExitError, "id, label, mode or name")
+	s.ctl("service", "ls", "-q", "-f", "name=").expect(t, command.ExitError, "invalid filter")
+	s.ctl("node", "ls", "-f", "role=master").expect(t, command.ExitError, "choose manager or worker")
+	s.ctl("service", "ls", "--format", "{{.Title}}").expect(t, command.ExitError, "Title", "The fields are .Error, .ID")
 }

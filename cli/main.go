@@ -4,71 +4,54 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
+	"skep/cli/accesscmd"
+	"skep/cli/clustercmd"
+	"skep/cli/command"
+	"skep/cli/datacmd"
+	"skep/cli/monitorcmd"
+	"skep/cli/output"
+	"skep/cli/servicecmd"
+	"skep/cli/stackcmd"
 	"skep/internal/sys/version"
 )
 
-// Streams are the files a command reads and writes.
-type Streams struct {
-	In       io.Reader
-	Out, Err io.Writer
-}
-
-// app is one run of swarmctl. Commands are built from it, and share its parts.
-type app struct {
-	*console
-	conn   *connection
-	poller poller
-	// newRoot returns the tree of all commands, so that one command can run another.
-	newRoot func(*app) *cobra.Command
-}
-
-func newApp(streams Streams, conn *connection) *app {
-	conn.notices = streams.Err
-	return &app{console: &console{Streams: streams}, conn: conn, poller: poller{conn: conn, progress: streams.Err}}
-}
-
 // Main runs swarmctl with args, which exclude the program name, and returns the exit status.
 // Cancelling ctx interrupts the command.
-func Main(ctx context.Context, args []string, streams Streams) int {
-	conn := &connection{}
-	defer conn.release()
-	return newApp(streams, conn).run(ctx, args)
+func Main(ctx context.Context, args []string, streams output.Streams) int {
+	conn := &command.Connection{}
+	defer conn.Release()
+	return run(ctx, command.NewApp(streams, conn), args)
 }
 
-func (a *app) run(ctx context.Context, args []string) int {
-	a.conn.command, a.newRoot = ctx, newRootCommand
+func run(ctx context.Context, a *command.App, args []string) int {
+	a.Conn.Command, a.NewRoot = ctx, newRootCommand
 	root := newRootCommand(a)
-	acceptDays(root)
-	root.SetArgs(expandProjectFlags(root, args))
+	command.AcceptDays(root)
+	root.SetArgs(stackcmd.ExpandProjectFlags(root, args))
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
-		a.addCompletion(root)
-		root.SetArgs(append([]string{args[0]}, expandProjectFlags(root, args[1:])...))
+		addCompletion(a, root)
+		root.SetArgs(append([]string{args[0]}, stackcmd.ExpandProjectFlags(root, args[1:])...))
 	}
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	err := root.ExecuteContext(ctx)
 	if ctx.Err() != nil && err != nil {
-		if _, ok := errors.AsType[*exitError](err); !ok {
-			err = exitf(ExitInterrupted, "interrupted")
+		if _, ok := errors.AsType[*command.StatusError](err); !ok {
+			err = command.Exitf(command.ExitInterrupted, "interrupted")
 		}
 	}
 	if err != nil && err.Error() != "" { // an empty error only sets the exit status
-		a.printError(err)
+		a.PrintError(err)
 	}
-	return ExitStatus(err)
+	return command.ExitStatus(err)
 }
 
-func (a *app) printError(err error) { fmt.Fprintln(a.Err, "Error:", a.conn.errorText(err)) }
-
-func newRootCommand(a *app) *cobra.Command {
+func newRootCommand(a *command.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmctl",
 		Short: "Control a swarm",
@@ -79,44 +62,56 @@ func newRootCommand(a *app) *cobra.Command {
 		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Args:          rejectUnknownCommand,
+		Args:          command.RejectUnknownCommand,
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			if a.format != "table" && a.format != "json" {
-				return fmt.Errorf("unknown output %q: choose table or json", a.format)
+			if a.Format != "table" && a.Format != "json" {
+				return fmt.Errorf("unknown output %q: choose table or json", a.Format)
 			}
-			if f := a.conn.flags; f.socket != "" && (len(f.servers) > 0 || f.context != "") {
-				a.warn("--socket overrides --server and --context")
+			if f := a.Conn.Flags; f.Socket != "" && (len(f.Servers) > 0 || f.Context != "") {
+				a.Warn("--socket overrides --server and --context")
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.conn.flags.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
-	flags.StringSliceVarP(&a.conn.flags.servers, "server", "H", nil,
+	flags.StringVarP(&a.Conn.Flags.Socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
+	flags.StringSliceVarP(&a.Conn.Flags.Servers, "server", "H", nil,
 		"`URL` of a server: ssh://[USER@]HOST[:PORT][/SOCKET] or tcp://HOST:PORT (env SWARM_HOST)")
-	flags.StringVar(&a.conn.flags.context, "context", "", "`NAME` of the context to use (env SWARM_CONTEXT)")
-	flags.StringVarP(&a.format, "output", "o", "table", "Output `FORMAT`: table or json")
-	flags.BoolVarP(&a.noResolve, "no-resolve", "n", false, "Do not map IDs to names")
-	root.AddCommand(newServiceCommand(a), newStackCommand(a), newJobCommand(a), newTaskCommand(a), newNodeCommand(a),
-		newClusterCommand(a), newNetworkCommand(a), newSecretCommand(a), newConfigCommand(a), newVolumeCommand(a),
-		newBackupCommand(a), newTakeoverCommand(a), newEventsCommand(a), newStatsCommand(a),
-		&cobra.Command{
-			Use: "version", Short: "Print the version", Args: arguments(0, 0),
-			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
-		})
-	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
-	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newImageCommand(a), newUICommand(a), newProxyCommand(a))
-	root.AddCommand(newUpCommand(a), newPlanCommand(a), newRollbackCommand(a), newStopCommand(a), newStartCommand(a), newRestartCommand(a))
-	root.AddCommand(newStatusCommand(a, "status", "Show problems, services, sites, the last deploy and backup"),
-		newStatusCommand(a, "ps", "The same as status"), newProjectLogsCommand(a), newExecCommand(a), newRunCommand(a))
+	flags.StringVar(&a.Conn.Flags.Context, "context", "", "`NAME` of the context to use (env SWARM_CONTEXT)")
+	flags.StringVarP(&a.Format, "output", "o", "table", "Output `FORMAT`: table or json")
+	flags.BoolVarP(&a.NoResolve, "no-resolve", "n", false, "Do not map IDs to names")
+	addCommands(root, a)
 	customizeHelp(root)
 	groupCommands(root)
-	addUsageHints(root)
+	command.AddUsageHints(root)
 	return root
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
+func addCommands(root *cobra.Command, a *command.App) {
+	root.AddCommand(
+		stackcmd.NewUpCommand(a), stackcmd.NewPlanCommand(a), stackcmd.NewRollbackCommand(a),
+		stackcmd.NewStopCommand(a), stackcmd.NewStartCommand(a), stackcmd.NewRestartCommand(a),
+		stackcmd.NewStatusCommand(a, "status", "Show problems, services, sites, the last deploy and backup"),
+		stackcmd.NewStatusCommand(a, "ps", "The same as status"),
+		stackcmd.NewProjectLogsCommand(a), stackcmd.NewExecCommand(a), stackcmd.NewRunCommand(a),
+		stackcmd.NewStackCommand(a), stackcmd.NewImageCommand(a), stackcmd.NewProxyCommand(a),
+	)
+	root.AddCommand(
+		servicecmd.NewServiceCommand(a), servicecmd.NewJobCommand(a), servicecmd.NewTaskCommand(a),
+		servicecmd.NewNetworkCommand(a), servicecmd.NewSecretCommand(a), servicecmd.NewConfigCommand(a),
+	)
+	root.AddCommand(datacmd.NewVolumeCommand(a), datacmd.NewBackupCommand(a))
+	root.AddCommand(clustercmd.NewNodeCommand(a), clustercmd.NewClusterCommand(a), clustercmd.NewTakeoverCommand(a))
+	root.AddCommand(
+		accesscmd.NewContextCommand(a), accesscmd.NewUserCommand(a), accesscmd.NewWhoAmICommand(a),
+		accesscmd.NewAuditCommand(a), accesscmd.NewRegistryCommand(a),
+	)
+	root.AddCommand(
+		monitorcmd.NewEventsCommand(a), monitorcmd.NewStatsCommand(a), monitorcmd.NewNotifyCommand(a), monitorcmd.NewUICommand(a),
+	)
+	root.AddCommand(command.NewRelayCommand(a), &cobra.Command{
+		Use: "version", Short: "Print the version", Args: command.Arguments(0, 0),
+		Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
+	})
 }

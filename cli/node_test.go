@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/cli/command"
 	"skep/internal/health/insight"
 	"skep/store"
 )
@@ -58,19 +59,19 @@ func TestPromoteWaitsForVoter(t *testing.T) {
 		s.after(5*time.Second, func() { s.member("w1", func(m *insight.Member) { m.Learner = false }) })
 		start := time.Now()
 		r := s.ctl("node", "promote", "host-w1")
-		r.expect(t, ExitOK, "host-w1: obtaining a manager certificate\n", "host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
+		r.expect(t, command.ExitOK, "host-w1: obtaining a manager certificate\n", "host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
 			"host-w1: catching up: 1 entry to go; timeout in 9m57s\n", "host-w1: catching up; timeout in ", "host-w1: is a voting manager\n")
 		if waited := time.Since(start); waited != 5*time.Second || r.out != "" {
 			t.Errorf("returned after %s with %q, want 5s and nothing", waited, r.out)
 		}
-		s.ctl("node", "promote", "w1").expect(t, ExitError, "Error: node host-w1 is already a manager\n")
+		s.ctl("node", "promote", "w1").expect(t, command.ExitError, "Error: node host-w1 is already a manager\n")
 	})
 }
 
 func TestNodeUpdateRetriesOnConflict(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		s.meanwhile = func() { s.editNode("w1", func(n *api.Node) { n.Status.Message = "registered" }) }
-		s.ctl("node", "drain", "w1").expect(t, ExitOK)
+		s.ctl("node", "drain", "w1").expect(t, command.ExitOK)
 		if n := s.nodeNow("w1"); n.Spec.Availability != api.NodeSpec_DRAIN || n.Status.Message != "registered" {
 			t.Errorf("got %v, want both changes", n)
 		}
@@ -79,9 +80,9 @@ func TestNodeUpdateRetriesOnConflict(t *testing.T) {
 
 func TestPromoteAlreadyInProgress(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
-		s.ctl("node", "promote", "w1", "--detach").expect(t, ExitOK)
+		s.ctl("node", "promote", "w1", "--detach").expect(t, command.ExitOK)
 		version := s.nodeNow("w1").Meta.Version.Index
-		s.ctl("node", "promote", "w1", "--timeout", "3s").expect(t, ExitTimeout,
+		s.ctl("node", "promote", "w1", "--timeout", "3s").expect(t, command.ExitTimeout,
 			"Error: timed out after 3s waiting for node host-w1 to become a voting manager: obtaining a manager certificate\nThe operation continues, see 'swarmctl node inspect host-w1'.")
 		if n := s.nodeNow("w1"); n.Meta.Version.Index != version || n.Spec.DesiredRole != api.NodeRole_MANAGER {
 			t.Errorf("the node was written again: %v", n)
@@ -97,7 +98,7 @@ func TestPromoteSeveralNodes(t *testing.T) {
 			s.after(2*time.Second, func() { s.member(id, func(m *insight.Member) { m.Learner = false }) })
 		}
 		start := time.Now()
-		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, ExitNotFound, "host-w1: is a voting manager\n", "host-w2: is a voting manager\n", `node "nobody" not found`)
+		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, command.ExitNotFound, "host-w1: is a voting manager\n", "host-w2: is a voting manager\n", `node "nobody" not found`)
 		if waited := time.Since(start); waited != 2*time.Second {
 			t.Errorf("took %s, want 2s for both", waited)
 		}
@@ -112,9 +113,9 @@ func TestPromoteReportsObstacles(t *testing.T) {
 		s.after(3*time.Second, func() {
 			s.editNode("w1", func(n *api.Node) { n.Spec.DesiredRole = api.NodeRole_WORKER })
 		})
-		s.ctl("node", "promote", "w1").expect(t, ExitFailed, "host-w1: waiting for the node: it is down\n", "host-w1: waiting for a manager: no manager leads", "Error: node host-w1 was demoted while waiting")
+		s.ctl("node", "promote", "w1").expect(t, command.ExitFailed, "host-w1: waiting for the node: it is down\n", "host-w1: waiting for a manager: no manager leads", "Error: node host-w1 was demoted while waiting")
 		s.after(time.Second, func() { s.write(func(tx *store.Tx) error { return tx.Remove(store.KindNode, "w1") }) })
-		s.ctl("node", "promote", "w1").expect(t, ExitNotFound, "Error: node host-w1 was removed while waiting")
+		s.ctl("node", "promote", "w1").expect(t, command.ExitNotFound, "Error: node host-w1 was removed while waiting")
 	})
 }
 
@@ -122,7 +123,7 @@ func TestPromoteInterrupted(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s.after(time.Second, cancel)
-		s.with(ctx, "", "node", "promote", "w1").expect(t, ExitInterrupted, "interrupted; the operation continues in the background, see 'swarmctl node inspect host-w1'")
+		s.with(ctx, "", "node", "promote", "w1").expect(t, command.ExitInterrupted, "interrupted; the operation continues in the background, see 'swarmctl node inspect host-w1'")
 		if s.nodeNow("w1").Spec.DesiredRole != api.NodeRole_MANAGER {
 			t.Error("the promotion was reverted")
 		}
@@ -134,8 +135,8 @@ func TestDemoteWaitsForWorker(t *testing.T) {
 		s.after(1*time.Second, func() { s.locked(func() { s.raft.Leader = 2 }) })
 		s.after(2*time.Second, func() { s.depart("m1") })
 		s.after(3*time.Second, s.becomes("m1", api.NodeRole_WORKER))
-		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: transferring leadership\n", "host-m1: leaving the raft group\n", "host-m1: left the raft group\n", "host-m1: is a worker\n")
-		s.ctl("node", "demote", "w1").expect(t, ExitError, "Error: node host-w1 is already a worker\n")
+		s.ctl("node", "demote", "m1").expect(t, command.ExitOK, "host-m1: transferring leadership\n", "host-m1: leaving the raft group\n", "host-m1: left the raft group\n", "host-m1: is a worker\n")
+		s.ctl("node", "demote", "w1").expect(t, command.ExitError, "Error: node host-w1 is already a worker\n")
 	})
 }
 
@@ -147,13 +148,13 @@ func TestDemoteLocalNode(t *testing.T) {
 				s.err = status.Error(codes.FailedPrecondition, "this node is a worker: run the command on a manager")
 			})
 		})
-		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: transferring leadership\n", "host-m1: is a worker\n")
+		s.ctl("node", "demote", "m1").expect(t, command.ExitOK, "host-m1: transferring leadership\n", "host-m1: is a worker\n")
 	})
 }
 
 func TestDemoteProtectsQuorum(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.ctl("node", "demote", "m1").expect(t, ExitError, "Error: attempting to demote the last manager of the swarm")
+		s.ctl("node", "demote", "m1").expect(t, command.ExitError, "Error: attempting to demote the last manager of the swarm")
 	})
 }
 
@@ -176,10 +177,10 @@ func TestNodeRemoveContinuesAfterError(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, s *swarm) {
 		s.editNode("w1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 		r := s.ctl("node", "rm", "w1", "w2", "m2")
-		if r.status != ExitError || r.out != "w1\n" || strings.Count(r.errs, "Error: ") != 2 {
+		if r.status != command.ExitError || r.out != "w1\n" || strings.Count(r.errs, "Error: ") != 2 {
 			t.Errorf("exit status %d, got %q and %q, want w1 removed and two errors", r.status, r.out, r.errs)
 		}
-		if r := s.ctl("node", "rm", "-f", "w2"); r.status != ExitOK || r.out != "w2\n" {
+		if r := s.ctl("node", "rm", "-f", "w2"); r.status != command.ExitOK || r.out != "w2\n" {
 			t.Errorf("exit status %d, got %q and %q, want w2 removed", r.status, r.out, r.errs)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/cli/command"
 	"skep/internal/state"
 	"skep/internal/testing/fakeregistry"
 )
@@ -39,7 +40,7 @@ func newInbox(s *stackSwarm) *inbox {
 	go server.Serve(listener)
 	s.t.Cleanup(func() { server.Close() })
 	s.write("url", "http://10.9.9.9/"+webhookToken+"\n")
-	s.ctl("notify", "add", "ops", "--url-file", filepath.Join(s.dir, "url")).expect(s.t, ExitOK, "Added ops")
+	s.ctl("notify", "add", "ops", "--url-file", filepath.Join(s.dir, "url")).expect(s.t, command.ExitOK, "Added ops")
 	return in
 }
 
@@ -93,14 +94,14 @@ func (s *stackSwarm) changeLeader() {
 func TestCrashLoopIsReportedOnceAcrossLeaderChanges(t *testing.T) {
 	runStackSwarm(t, 3, 0, func(s *stackSwarm) {
 		in := newInbox(s)
-		s.ctl("service", "create", "web", "--image", "crash", "--replicas", "2", "--detach").expect(s.t, ExitOK)
+		s.ctl("service", "create", "web", "--image", "crash", "--replicas", "2", "--detach").expect(s.t, command.ExitOK)
 		in.expect(50 * time.Second)
 		s.changeLeader() // before the start is due
 		in.expect(2*time.Minute, "Critical: service web is down").
-			expect(s.t, ExitOK, "non-zero exit (7)", "times in a row", "Next: ")
+			expect(s.t, command.ExitOK, "non-zero exit (7)", "times in a row", "Next: ")
 		s.changeLeader() // while the problem is open
 		in.expect(2 * time.Minute)
-		s.ctl("service", "update", "web", "--image", "web").expect(s.t, ExitOK)
+		s.ctl("service", "update", "web", "--image", "web").expect(s.t, command.ExitOK)
 		s.changeLeader() // before the end is due
 		in.expect(2*time.Minute, "Resolved: service web is down")
 		s.changeLeader()
@@ -116,17 +117,17 @@ func TestLostNodeGivesOneMessageAndDrainNone(t *testing.T) {
 
 		s.Kill("w1")
 		in.expect(7*time.Minute, "Critical: node w1 is down").
-			expect(s.t, ExitOK, "Also: service app_a is down", "Also: service app_b is down")
+			expect(s.t, command.ExitOK, "Also: service app_a is down", "Also: service app_b is down")
 		s.Restart("w1")
 		in.expect(3*time.Minute, "Resolved: node w1 is down")
 
-		s.ctl("node", "drain", "--wait", "--force", "w1").expect(s.t, ExitOK)
+		s.ctl("node", "drain", "--wait", "--force", "w1").expect(s.t, command.ExitOK)
 		in.expect(2 * time.Minute)
 		s.Kill("w1")
 		in.expect(7 * time.Minute)
-		s.ctl("cluster", "health").expect(s.t, ExitFailed, "Critical: service app_a is down", "Note: node w1 is down")
+		s.ctl("cluster", "health").expect(s.t, command.ExitFailed, "Critical: service app_a is down", "Note: node w1 is down")
 		s.Restart("w1")
-		s.ctl("node", "activate", "w1").expect(s.t, ExitOK)
+		s.ctl("node", "activate", "w1").expect(s.t, command.ExitOK)
 		in.expect(3 * time.Minute)
 	})
 }
@@ -135,18 +136,18 @@ func TestSilenceOfADrainEnds(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
 		in := newInbox(s)
 		s.deploy("services: {db: {image: web, deploy: {placement: {constraints: [node.hostname==w1]}}}}")
-		s.ctl("node", "drain", "--silence", "-1h", "w1").expect(s.t, ExitError, "from 0s to 8760h")
-		s.ctl("node", "update", "--availability", "drain", "w1").expect(s.t, ExitOK)
+		s.ctl("node", "drain", "--silence", "-1h", "w1").expect(s.t, command.ExitError, "from 0s to 8760h")
+		s.ctl("node", "update", "--availability", "drain", "w1").expect(s.t, command.ExitOK)
 		in.expect(59 * time.Minute)
-		in.expect(3*time.Minute, "Critical: service app_db is down").expect(s.t, ExitOK, "swarmctl node activate w1")
+		in.expect(3*time.Minute, "Critical: service app_db is down").expect(s.t, command.ExitOK, "swarmctl node activate w1")
 
-		s.ctl("node", "drain", "--silence", "10m", "w1").expect(s.t, ExitOK)
+		s.ctl("node", "drain", "--silence", "10m", "w1").expect(s.t, command.ExitOK)
 		s.Kill("w1")
 		in.expect(9 * time.Minute)
 		in.expect(3*time.Minute, "Critical: node w1 is down").
-			expect(s.t, ExitOK, "the silence of the drain has ended", "Also: service app_db is down")
+			expect(s.t, command.ExitOK, "the silence of the drain has ended", "Also: service app_db is down")
 		s.Restart("w1")
-		s.ctl("node", "activate", "w1").expect(s.t, ExitOK)
+		s.ctl("node", "activate", "w1").expect(s.t, command.ExitOK)
 		in.expect(3*time.Minute, "Resolved: service app_db is down", "Resolved: node w1 is down")
 	})
 }
@@ -162,7 +163,7 @@ func TestFlappingNodeIsOneProblem(t *testing.T) {
 			}
 		}
 		flap(3)
-		s.ctl("cluster", "health").expect(s.t, ExitOK, "Warning: node w1 keeps going down", "3 times") // without a receiver
+		s.ctl("cluster", "health").expect(s.t, command.ExitOK, "Warning: node w1 keeps going down", "3 times") // without a receiver
 		s.Wait(10 * time.Minute)
 		s.ctl("cluster", "health").lacks(s.t, "keeps going down")
 
@@ -180,12 +181,12 @@ func TestFlappingNodeIsOneProblem(t *testing.T) {
 func TestReceiverHearsWhenTheLastReplicaIsLost(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		in := newInbox(s)
-		s.ctl("node", "update", "m1", "--label-add", "disk=ssd").expect(s.t, ExitOK)
+		s.ctl("node", "update", "m1", "--label-add", "disk=ssd").expect(s.t, command.ExitOK)
 		s.ctl("service", "create", "web", "--image", "web", "--replicas", "2", "--replicas-max-per-node", "1",
-			"--constraint", "node.labels.disk==ssd", "--detach").expect(s.t, ExitOK)
+			"--constraint", "node.labels.disk==ssd", "--detach").expect(s.t, command.ExitOK)
 		in.expect(2*time.Minute, "Warning: service web cannot start all its tasks")
-		s.ctl("node", "update", "m1", "--label-rm", "disk").expect(s.t, ExitOK)
-		in.expect(2*time.Minute, "Critical: service web is down").expect(s.t, ExitOK, "Before: service web cannot start all")
+		s.ctl("node", "update", "m1", "--label-rm", "disk").expect(s.t, command.ExitOK)
+		in.expect(2*time.Minute, "Critical: service web is down").expect(s.t, command.ExitOK, "Before: service web cannot start all")
 	})
 }
 
@@ -212,17 +213,17 @@ volumes: {data: {}}
 		s.deploy(fmt.Sprintf(stack, ""))
 		stillListed := func() {
 			s.ctl("cluster", "health").
-				expect(s.t, ExitFailed, "Warning: job app_dump is overdue", "Warning: the last run of job app_report failed")
+				expect(s.t, command.ExitFailed, "Warning: job app_dump is overdue", "Warning: the last run of job app_report failed")
 		}
 
-		s.ctl("node", "drain", "--wait", "--force", "w1").expect(s.t, ExitOK)
-		s.ctl("service", "create", "new", "--image", "web", "--constraint", "node.hostname==w1", "--detach").expect(s.t, ExitOK)
+		s.ctl("node", "drain", "--wait", "--force", "w1").expect(s.t, command.ExitOK)
+		s.ctl("service", "create", "new", "--image", "web", "--constraint", "node.hostname==w1", "--detach").expect(s.t, command.ExitOK)
 		in.expect(15 * time.Minute)
 		stillListed()
-		s.ctl("service", "create", "nowhere", "--image", "web", "--constraint", "node.hostname==w2", "--detach").expect(s.t, ExitOK)
+		s.ctl("service", "create", "nowhere", "--image", "web", "--constraint", "node.hostname==w2", "--detach").expect(s.t, command.ExitOK)
 		in.expect(2*time.Minute, "Critical: service nowhere is down")
-		s.ctl("service", "rm", "nowhere").expect(s.t, ExitOK)
-		s.ctl("node", "activate", "w1").expect(s.t, ExitOK)
+		s.ctl("service", "rm", "nowhere").expect(s.t, command.ExitOK)
+		s.ctl("node", "activate", "w1").expect(s.t, command.ExitOK)
 		in.expect(4*time.Minute, "Resolved: service nowhere is down")
 
 		s.Kill("w1")
@@ -243,7 +244,7 @@ func TestLostManagerReportsQuorumAtRisk(t *testing.T) {
 		if len(in.messages) != 1 || !strings.HasPrefix(in.messages[0].Problem.Id, "node-down/") {
 			s.t.Fatalf("got %v, want one message", in.messages)
 		}
-		result{out: in.messages[0].Text}.expect(s.t, ExitOK, "Critical: manager "+lost, "If another manager fails")
+		result{out: in.messages[0].Text}.expect(s.t, command.ExitOK, "Critical: manager "+lost, "If another manager fails")
 	})
 }
 
@@ -262,19 +263,19 @@ func TestFailedDeploymentsAndJobsAreReported(t *testing.T) {
 		} {
 			s.deploy(fmt.Sprintf(stack, "web", test.action))
 			s.write("stack.yml", fmt.Sprintf(stack, "crash", test.action))
-			s.stack("deploy", test.flags...).expect(s.t, ExitFailed)
+			s.stack("deploy", test.flags...).expect(s.t, command.ExitFailed)
 			in.expect(2*time.Minute, test.severity+test.problem)
 			s.deploy(fmt.Sprintf(stack, "web:2", test.action))
 			in.expect(2*time.Minute, "Resolved: "+test.problem)
 		}
-		s.ctl("service", "rollback", "app_web", "--detach").expect(s.t, ExitOK)
+		s.ctl("service", "rollback", "app_web", "--detach").expect(s.t, command.ExitOK)
 		s.ctl("cluster", "health").lacks(s.t, "rolled back")
-		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "rm", "app").expect(s.t, command.ExitOK)
 
 		// The value of a credential is hidden wherever an error repeats it.
 		s.ctl("job", "run", "dump", "--image", "missing", "--env", "PASSWORD=such image", "--restart-condition", "none").
-			expect(s.t, ExitFailed)
-		in.expect(2*time.Minute, "Warning: job dump has failed").expect(s.t, ExitOK, "No [hidden]: missing")
+			expect(s.t, command.ExitFailed)
+		in.expect(2*time.Minute, "Warning: job dump has failed").expect(s.t, command.ExitOK, "No [hidden]: missing")
 	})
 }
 
@@ -292,7 +293,7 @@ func TestDeployOfRevertedFilesEndsTheWarningOfARollback(t *testing.T) {
 			{nil, "the update of service app_web was rolled back"},
 		} {
 			s.write("stack.yml", fmt.Sprintf(stack, "crash"))
-			s.stack("deploy", test.flags...).expect(s.t, ExitFailed)
+			s.stack("deploy", test.flags...).expect(s.t, command.ExitFailed)
 			in.expect(2*time.Minute, "Warning: "+test.problem)
 			s.deploy(fmt.Sprintf(stack, "web"))
 			s.ctl("cluster", "health").lacks(s.t, "rolled back")
@@ -304,7 +305,7 @@ func TestDeployOfRevertedFilesEndsTheWarningOfARollback(t *testing.T) {
 func TestFailedScheduledRunIsReportedOnce(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		in := newInbox(s)
-		s.ctl("job", "run", "dump", "--image", "flaky", "--label", "skep.schedule=* * * * *").expect(s.t, ExitOK)
+		s.ctl("job", "run", "dump", "--image", "flaky", "--label", "skep.schedule=* * * * *").expect(s.t, command.ExitOK)
 		in.expect(6*time.Minute, "Warning: the last run of job dump failed")
 		s.write("repaired", "")
 		in.expect(3*time.Minute, "Resolved: the last run of job dump failed")
@@ -318,7 +319,7 @@ func TestDataLeftBehindIsReported(t *testing.T) {
 		s.deploy(fmt.Sprintf(dataStack, 1, ""))
 		const problem = "task app_db.1 left volume app_data behind on node w1"
 		s.Kill("w1")
-		in.expect(3*time.Minute, "Warning: node w1 is down").expect(s.t, ExitOK, "Also: "+problem)
+		in.expect(3*time.Minute, "Warning: node w1 is down").expect(s.t, command.ExitOK, "Also: "+problem)
 		s.Restart("w1")
 		in.expect(2*time.Minute, "Resolved: node w1 is down", "Warning: "+problem)
 	})
@@ -327,7 +328,7 @@ func TestDataLeftBehindIsReported(t *testing.T) {
 func TestRefusedLoginIsReportedWithFewAttempts(t *testing.T) {
 	r := fakeregistry.New(t, fakeregistry.Behavior{Password: "old"})
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.login(r.Host, "old").expect(s.t, ExitOK)
+		s.login(r.Host, "old").expect(s.t, command.ExitOK)
 		r.Set(fakeregistry.Behavior{Password: "new"})
 		in, problem := newInbox(s), "the registry refuses the stored login for "+r.Host
 		in.expect(2*time.Minute, "Warning: "+problem)
@@ -339,7 +340,7 @@ func TestRefusedLoginIsReportedWithFewAttempts(t *testing.T) {
 		r.Set(fakeregistry.Behavior{Status: http.StatusServiceUnavailable})
 		in.expect(15 * time.Minute) // an outage is no recovery
 		r.Set(fakeregistry.Behavior{Password: "new"})
-		s.login(r.Host, "new").expect(s.t, ExitOK)
+		s.login(r.Host, "new").expect(s.t, command.ExitOK)
 		in.expect(2*time.Minute, "Resolved: "+problem)
 	})
 }
@@ -350,7 +351,7 @@ func TestFullDiskOfTheOnlyManagerIsReported(t *testing.T) {
 		s.Machine("m1").Disk.SetCapacity(1)
 		s.write("large", strings.Repeat("x", 400<<10))
 		for i := range 6 { // use up the preallocated log
-			if s.ctl("config", "create", fmt.Sprint("c", i), filepath.Join(s.dir, "large")).status != ExitOK {
+			if s.ctl("config", "create", fmt.Sprint("c", i), filepath.Join(s.dir, "large")).status != command.ExitOK {
 				break
 			}
 		}
@@ -369,21 +370,21 @@ func TestNotifyCommandsNeverShowTheURL(t *testing.T) {
 			return r
 		}
 		file := filepath.Join(s.dir, "url")
-		ctl("notify", "add", "x").expect(s.t, ExitError, "--url-file")
-		ctl("notify", "add", "x", "--url-file", file, "--format", "xml").expect(s.t, ExitError, "json, slack, discord, ntfy or gotify")
-		ctl("notify", "add", "x", "--url-file", file, "--heartbeat", "0").expect(s.t, ExitError, "from 1m to 24h")
-		ctl("notify", "add", "ops", "--url-file", file).expect(s.t, ExitOK, "Replaced ops")
-		ctl("notify", "test", "ops").expect(s.t, ExitOK, "Delivered to ops")
+		ctl("notify", "add", "x").expect(s.t, command.ExitError, "--url-file")
+		ctl("notify", "add", "x", "--url-file", file, "--format", "xml").expect(s.t, command.ExitError, "json, slack, discord, ntfy or gotify")
+		ctl("notify", "add", "x", "--url-file", file, "--heartbeat", "0").expect(s.t, command.ExitError, "from 1m to 24h")
+		ctl("notify", "add", "ops", "--url-file", file).expect(s.t, command.ExitOK, "Replaced ops")
+		ctl("notify", "test", "ops").expect(s.t, command.ExitOK, "Delivered to ops")
 		in.expect(0, "Test: the swarm can send notifications.")
 
 		in.respond(http.StatusBadGateway)
-		ctl("notify", "test", "ops").expect(s.t, ExitError, "it responded with 502 Bad Gateway")
-		s.ctl("service", "create", "web", "--image", "missing", "--detach").expect(s.t, ExitOK)
+		ctl("notify", "test", "ops").expect(s.t, command.ExitError, "it responded with 502 Bad Gateway")
+		s.ctl("service", "create", "web", "--image", "missing", "--detach").expect(s.t, command.ExitOK)
 		in.expect(2 * time.Minute)
-		ctl("notify", "ls").expect(s.t, ExitOK, "ops", "json", "502")
-		ctl("notify", "ls", "-o", "json").expect(s.t, ExitOK, `"ops"`)
-		ctl("cluster", "health").expect(s.t, ExitFailed, "Warning: notifications do not reach ops", "502")
-		ctl("audit").expect(s.t, ExitOK)
+		ctl("notify", "ls").expect(s.t, command.ExitOK, "ops", "json", "502")
+		ctl("notify", "ls", "-o", "json").expect(s.t, command.ExitOK, `"ops"`)
+		ctl("cluster", "health").expect(s.t, command.ExitFailed, "Warning: notifications do not reach ops", "502")
+		ctl("audit").expect(s.t, command.ExitOK)
 		resources, err := s.Control(s.via).ListResources(s.t.Context(), &api.ListResourcesRequest{
 			Filters: &api.ListResourcesRequest_Filters{Kind: state.ReceiverKind},
 		})
@@ -391,12 +392,12 @@ func TestNotifyCommandsNeverShowTheURL(t *testing.T) {
 			s.t.Errorf("got %v, %v; want one resource without a payload", resources, err)
 		}
 
-		s.ctl("service", "rm", "web").expect(s.t, ExitOK)
+		s.ctl("service", "rm", "web").expect(s.t, command.ExitOK)
 		s.changeLeader()
 		in.respond(http.StatusOK)
 		in.expect(2*time.Minute, "Critical: service web is down", "Resolved: service web is down")
 		ctl("cluster", "health").lacks(s.t, "do not reach")
-		ctl("notify", "rm", "ops").expect(s.t, ExitOK, "ops")
-		ctl("notify", "rm", "ops").expect(s.t, ExitNotFound, "not found")
+		ctl("notify", "rm", "ops").expect(s.t, command.ExitOK, "ops")
+		ctl("notify", "rm", "ops").expect(s.t, command.ExitNotFound, "not found")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"skep/api/skep"
+	"skep/cli/command"
 	"skep/internal/testing/testcluster"
 )
 
@@ -21,7 +22,7 @@ func (s *stackSwarm) git(args ...string) {
 
 // remotely runs swarmctl as on a computer outside the swarm.
 func (s *stackSwarm) remotely(args ...string) result {
-	return offline(s.t, &connection{grpc: s.Machine(s.via).Socket(), remote: true}, args...)
+	return offline(s.t, &command.Connection{GRPC: s.Machine(s.via).Socket(), Remote: true}, args...)
 }
 
 func (s *stackSwarm) rename(from, to string) {
@@ -48,41 +49,41 @@ func TestUpRefusesANewCloneAtThePathOfAMovedProject(t *testing.T) {
 			return filepath.Join(top, name, "docker", "storage")
 		}
 		clone()
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 
 		s.writeIn("conf/obsolete.conf", "x")
 		s.writeIn("logs/.gitkeep", "")
 		replaceClone("shop.unused")
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 
 		s.writeIn("storage/public/upload.png", "x")
-		s.everyday("stop").expect(t, ExitOK)
+		s.everyday("stop").expect(t, command.ExitOK)
 		former := replaceClone("shop.old")
-		s.everyday("plan").expect(t, ExitChanges, "was moved to "+former)
-		s.everyday("up").expect(t, ExitError, storage+" was moved to "+former, "lacks "+storage+"/public/upload.png",
+		s.everyday("plan").expect(t, command.ExitChanges, "was moved to "+former)
+		s.everyday("up").expect(t, command.ExitError, storage+" was moved to "+former, "lacks "+storage+"/public/upload.png",
 			"before any restart", `Nothing was changed. To deploy anyway, add --accept-loss "app_web:/storage"`+"\n")
 		s.writeIn("storage/public/upload.png", "x")
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 		s.remove("storage/public/upload.png") // the copy in shop.old no longer matters
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 
 		s.writeIn("storage/orders", "x")
 		s.write("stack.yml", `services: {web: {image: "web:2", volumes: ["./storage:/storage", "./conf:/conf:ro", "./logs:/logs"]}}`)
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 		replaceClone("shop.older")
-		s.everyday("up").expect(t, ExitError, "lacks "+storage+"/orders")
-		s.everyday("up", "--accept-loss", "app_web:/storage").expect(t, ExitOK, "accepted loss")
-		s.everyday("rollback", "-y").expect(t, ExitOK)
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitError, "lacks "+storage+"/orders")
+		s.everyday("up", "--accept-loss", "app_web:/storage").expect(t, command.ExitOK, "accepted loss")
+		s.everyday("rollback", "-y").expect(t, command.ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 
 		s.writeIn("storage/invoices", "x")
-		s.ctl("stack", "rm", "app").expect(t, ExitOK)
+		s.ctl("stack", "rm", "app").expect(t, command.ExitOK)
 		replaceClone("shop.removed")
-		s.everyday("up").expect(t, ExitError, "lacks "+storage+"/invoices")
+		s.everyday("up").expect(t, command.ExitError, "lacks "+storage+"/invoices")
 		if err := os.RemoveAll(filepath.Join(top, "shop.removed")); err != nil {
 			t.Fatal(err)
 		}
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 	})
 }
 
@@ -95,13 +96,13 @@ func TestAnotherCheckoutIsNoMovedFolder(t *testing.T) {
 			s.writeIn("storage/public/"+checkout, "x")
 			return s.everyday("up")
 		}
-		upFrom("shop", "web:1").expect(t, ExitOK)
-		upFrom("next", "crash:1").expect(t, ExitFailed)
-		upFrom("shop", "web:1").expect(t, ExitOK)
+		upFrom("shop", "web:1").expect(t, command.ExitOK)
+		upFrom("next", "crash:1").expect(t, command.ExitFailed)
+		upFrom("shop", "web:1").expect(t, command.ExitOK)
 
-		upFrom("third", "web:2").expect(t, ExitOK)
-		s.everyday("rollback", "-y").expect(t, ExitOK)
-		upFrom("shop", "web:1").expect(t, ExitOK)
+		upFrom("third", "web:2").expect(t, command.ExitOK)
+		s.everyday("rollback", "-y").expect(t, command.ExitOK)
+		upFrom("shop", "web:1").expect(t, command.ExitOK)
 	})
 }
 
@@ -112,7 +113,7 @@ func TestRunAcceptsALoss(t *testing.T) {
 		run := []string{"-f", filepath.Join(s.dir, "stack.yml"), "-papp", "run"}
 		s.remotely(append(run, "tool")...).expect(t, 125, `add --accept-loss "app_tool:/www"`)
 		s.remotely(append(run, "--accept-loss", "app_tool:/www", "tool")...)
-		s.ctl("service", "ls").expect(t, ExitOK, "app_tool")
+		s.ctl("service", "ls").expect(t, command.ExitOK, "app_tool")
 	})
 }
 
@@ -140,37 +141,37 @@ func TestUpRefusesAProjectOfAnotherRepository(t *testing.T) {
 		expectBlogRefused := func() {
 			t.Helper()
 			r := up(blog, blogURL, "docker")
-			r.expect(t, ExitError, "deployed from the folder docker of the repository acme/shop, and the folder docker of the repository acme/blog",
+			r.expect(t, command.ExitError, "deployed from the folder docker of the repository acme/shop, and the folder docker of the repository acme/blog",
 				"Nothing was changed", "'name: docker-2'")
 			r.lacks(t, "heron")
 		}
-		up(shop, "-", "docker").expect(t, ExitOK) // like an earlier release, it records nothing
-		up(shop, shopURL, "docker").expect(t, ExitOK)
+		up(shop, "-", "docker").expect(t, command.ExitOK) // like an earlier release, it records nothing
+		up(shop, shopURL, "docker").expect(t, command.ExitOK)
 		expectBlogRefused()
 		s.expectNames("service")
-		up(blog, shopURL, "blog/docker").expect(t, ExitError, "and the folder blog/docker of the repository acme/shop")
+		up(blog, shopURL, "blog/docker").expect(t, command.ExitError, "and the folder blog/docker of the repository acme/shop")
 
 		for _, origin := range []string{"https://ci:heron@mirror.example/Acme/shop", "ssh://git@git.example:22/acme/shop.git", "", "-"} {
-			up(shop, origin, "docker").expect(t, ExitOK)
+			up(shop, origin, "docker").expect(t, command.ExitOK)
 		}
 		expectBlogRefused()
 
-		up(blog, blogURL, "docker", "-p", "docker").expect(t, ExitOK) // the service shop stays, with its record
-		up(blog, blogURL, "docker").expect(t, ExitOK)
-		up(shop, shopURL, "docker").expect(t, ExitError, "deployed from the folder docker of the repository acme/blog")
-		up(`{name: docker, services: {shop: {image: "shop:%d"}}}`, shopURL, "docker").expect(t, ExitOK)
-		s.ctl("stack", "rollback", "docker", "--yes").expect(t, ExitOK)
+		up(blog, blogURL, "docker", "-p", "docker").expect(t, command.ExitOK) // the service shop stays, with its record
+		up(blog, blogURL, "docker").expect(t, command.ExitOK)
+		up(shop, shopURL, "docker").expect(t, command.ExitError, "deployed from the folder docker of the repository acme/blog")
+		up(`{name: docker, services: {shop: {image: "shop:%d"}}}`, shopURL, "docker").expect(t, command.ExitOK)
+		s.ctl("stack", "rollback", "docker", "--yes").expect(t, command.ExitOK)
 		expectBlogRefused()
 
-		up(shop, shopURL, "docker").expect(t, ExitOK)
-		s.ctl("stack", "rm", "docker").expect(t, ExitOK) // the volume stays
+		up(shop, shopURL, "docker").expect(t, command.ExitOK)
+		s.ctl("stack", "rm", "docker").expect(t, command.ExitOK) // the volume stays
 		expectBlogRefused()
 
 		const stateless = `services: {web: {image: "web:%d"}}`
-		up(stateless, shopURL, "deploy").expect(t, ExitOK)
-		up(stateless, blogURL, "deploy").expect(t, ExitError)
-		s.ctl("stack", "rm", "deploy").expect(t, ExitOK)
-		up(stateless, blogURL, "deploy").expect(t, ExitOK)
+		up(stateless, shopURL, "deploy").expect(t, command.ExitOK)
+		up(stateless, blogURL, "deploy").expect(t, command.ExitError)
+		s.ctl("stack", "rm", "deploy").expect(t, command.ExitOK)
+		up(stateless, blogURL, "deploy").expect(t, command.ExitOK)
 	})
 }
 
@@ -185,34 +186,34 @@ func TestDeployRefusesToSendUntrackedSecrets(t *testing.T) {
 		} {
 			s.writeIn(name, content)
 		}
-		s.fromLaptop("deploy").expect(t, ExitError, "git does not track (.env.example, test.key)")
+		s.fromLaptop("deploy").expect(t, command.ExitError, "git does not track (.env.example, test.key)")
 		s.git("init")
 		s.git("add", "--force", "site/.env.example", "site/test.key")
-		s.fromLaptop("deploy").expect(t, ExitOK)
+		s.fromLaptop("deploy").expect(t, command.ExitOK)
 
 		s.writeIn("site/.env", "A=1")
 		s.writeIn("site/keys/deploy", key)
 		const leak, accept = "git does not track (.env, keys/deploy)", `add --accept-loss "app_web:/www"`
-		s.fromLaptop("plan").expect(t, ExitChanges, leak, accept)
+		s.fromLaptop("plan").expect(t, command.ExitChanges, leak, accept)
 		r := s.fromLaptop("deploy")
-		r.expect(t, ExitError, leak, "Nothing was changed", accept)
+		r.expect(t, command.ExitError, leak, "Nothing was changed", accept)
 		r.lacks(t, "Warning")
 		s.ctl("config", "ls").lacks(t, "app_deploy-")
-		s.remotely("-f", filepath.Join(s.dir, "stack.yml"), "-papp", "up", "--pull", "never", "mail").expect(t, ExitOK)
+		s.remotely("-f", filepath.Join(s.dir, "stack.yml"), "-papp", "up", "--pull", "never", "mail").expect(t, command.ExitOK)
 
-		s.fromLaptop("deploy", "--accept-loss", "app_web:/www").expect(t, ExitOK, "accepted loss")
+		s.fromLaptop("deploy", "--accept-loss", "app_web:/www").expect(t, command.ExitOK, "accepted loss")
 		s.writeIn("site/.env", "A=2")
-		s.fromLaptop("deploy").expect(t, ExitOK)
+		s.fromLaptop("deploy").expect(t, command.ExitOK)
 		s.writeIn("site/.env.local", "A=3")
-		s.fromLaptop("deploy").expect(t, ExitError, "git does not track (.env.local)")
+		s.fromLaptop("deploy").expect(t, command.ExitError, "git does not track (.env.local)")
 
 		// Another service may serve what the first one only reads.
 		s.remove("site/.env.local")
 		s.write("stack.yml", fmt.Sprintf(file, `nginx: {image: web, volumes: ["./site:/html:ro"]}`))
-		s.fromLaptop("deploy").expect(t, ExitError, leak, `add --accept-loss "app_nginx:/html"`)
+		s.fromLaptop("deploy").expect(t, command.ExitError, leak, `add --accept-loss "app_nginx:/html"`)
 
 		// A manager mounts its own folder, and sends nothing.
-		s.ctl("-f", filepath.Join(s.dir, "stack.yml"), "-p", "local", "up", "--pull", "never").expect(t, ExitOK)
+		s.ctl("-f", filepath.Join(s.dir, "stack.yml"), "-p", "local", "up", "--pull", "never").expect(t, command.ExitOK)
 	})
 }
 
@@ -242,39 +243,39 @@ const (
 func TestUpRefusesToAddAnIgnoredOverride(t *testing.T) {
 	runWithOverride(t, func(s *stackSwarm, up func(...string) result) {
 		without, with := []string{"-f", "compose.yaml"}, []string{"-f", "compose.yaml", "-f", "compose.override.yaml"}
-		up().expect(t, ExitError, overrideRefusal, "add '-f compose.yaml' to deploy without it, or '-f compose.yaml -f compose.override.yaml'")
-		s.remotely("stack", "deploy", "--compose").expect(t, ExitError, "'-c compose.yaml -c compose.override.yaml'")
+		up().expect(t, command.ExitError, overrideRefusal, "add '-f compose.yaml' to deploy without it, or '-f compose.yaml -f compose.override.yaml'")
+		s.remotely("stack", "deploy", "--compose").expect(t, command.ExitError, "'-c compose.yaml -c compose.override.yaml'")
 		s.expectNames("service")
-		up(without...).expect(t, ExitOK)
-		up().expect(t, ExitError, overrideRefusal)
-		s.remotely("plan").expect(t, ExitError, overrideRefusal)
+		up(without...).expect(t, command.ExitOK)
+		up().expect(t, command.ExitError, overrideRefusal)
+		s.remotely("plan").expect(t, command.ExitError, overrideRefusal)
 
 		// An override that was undone is not deployed.
 		s.write("compose.override.yaml", "services: {web: {image: crash}}")
-		up(with...).expect(t, ExitFailed, "rolled back")
+		up(with...).expect(t, command.ExitFailed, "rolled back")
 		s.write("compose.override.yaml", trustingOverride)
-		up().expect(t, ExitError, overrideRefusal)
+		up().expect(t, command.ExitError, overrideRefusal)
 
-		up(with...).expect(t, ExitOK)
-		s.ctl("restart", "db").expect(t, ExitOK)
+		up(with...).expect(t, command.ExitOK)
+		s.ctl("restart", "db").expect(t, command.ExitOK)
 		s.write("compose.override.yaml", "services: {db: {ports: ['5433:5432'], user: postgres}}")
-		up().expect(t, ExitOK)
-		s.ctl("rollback", "-y", "--to", "1").expect(t, ExitOK)
-		up().expect(t, ExitError, overrideRefusal)
+		up().expect(t, command.ExitOK)
+		s.ctl("rollback", "-y", "--to", "1").expect(t, command.ExitOK)
+		up().expect(t, command.ExitError, overrideRefusal)
 
-		s.ctl("up", "--pull", "never").expect(t, ExitOK) // on the manager
-		up().expect(t, ExitOK)
+		s.ctl("up", "--pull", "never").expect(t, command.ExitOK) // on the manager
+		up().expect(t, command.ExitOK)
 
-		up(without...).expect(t, ExitOK)
+		up(without...).expect(t, command.ExitOK)
 		s.write(".env", "COMPOSE_FILE=compose.yaml:compose.override.yaml")
-		up().expect(t, ExitOK)
+		up().expect(t, command.ExitOK)
 		s.remove(".env")
 
-		up("-p", "proxy", "web").expect(t, ExitOK)
+		up("-p", "proxy", "web").expect(t, command.ExitOK)
 
-		up(without...).expect(t, ExitOK)
+		up(without...).expect(t, command.ExitOK)
 		s.git("add", "--force", "compose.override.yaml")
-		up().expect(t, ExitOK, "this file is deployed too")
+		up().expect(t, command.ExitOK, "this file is deployed too")
 	})
 }
 
@@ -283,31 +284,31 @@ func TestUpComparesAnIgnoredOverrideWithAStackWithoutARecord(t *testing.T) {
 		// deployUnrecorded leaves a stack about whose override nothing is stored, as after release 0.13.0.
 		deployUnrecorded := func(flags ...string) {
 			t.Helper()
-			s.ctl(append([]string{"up", "--pull", "never"}, flags...)...).expect(t, ExitOK)
+			s.ctl(append([]string{"up", "--pull", "never"}, flags...)...).expect(t, command.ExitOK)
 			history := skep.NewStackHistoryClient(s.Machine(s.via).Socket())
 			if _, err := history.RemoveRevisions(s.t.Context(), &skep.RemoveStackRevisionsRequest{Stack: "app"}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		deployUnrecorded("-f", "compose.yaml")
-		up().expect(t, ExitError, overrideRefusal)
-		up("web").expect(t, ExitError, overrideRefusal)
+		up().expect(t, command.ExitError, overrideRefusal)
+		up("web").expect(t, command.ExitError, overrideRefusal)
 		for _, override := range []string{"services: {adminer: {image: web}}", "services: {web: {image: 'web:dev'}}"} {
 			s.write("compose.override.yaml", override)
-			up().expect(t, ExitError, overrideRefusal)
+			up().expect(t, command.ExitError, overrideRefusal)
 		}
 
 		s.write("compose.override.yaml", "services: {db: {ports: ['5432:5432'], environment: {AUTH: md5}}, mail: {image: 'mail:1'}}")
 		deployUnrecorded()
 		s.write("compose.yaml", "name: app\nservices: {db: {image: db, user: postgres}, web: {image: 'web:2'}, cache: {image: web}}")
-		up().expect(t, ExitOK)
+		up().expect(t, command.ExitOK)
 
 		deployUnrecorded()
 		s.write("compose.override.yaml", "services: {db: {ports: ['5432:5432'], environment: {AUTH: scram}}, mail: {image: 'mail:2'}}")
-		up().expect(t, ExitOK)
+		up().expect(t, command.ExitOK)
 
 		s.write("compose.yaml", "name: app\nservices: {db: {image: db}, mail: {user: mail}}") // invalid by itself
 		deployUnrecorded()
-		up().expect(t, ExitOK)
+		up().expect(t, command.ExitOK)
 	})
 }

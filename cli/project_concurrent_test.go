@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/cli/command"
 	"skep/internal/access/rights"
 )
 
@@ -81,10 +82,10 @@ func TestASlowUpKeepsTheImageThatIsDeployedByThen(t *testing.T) {
 		t.Run(method, func(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				files := projectWithDatabase("db:1", "a")
-				s.upWith(files, "old", nil).expect(t, ExitOK)
-				upgrade := func() { s.upWith(files, "new", nil, "--pull", "always", "db").expect(t, ExitOK) }
+				s.upWith(files, "old", nil).expect(t, command.ExitOK)
+				upgrade := func() { s.upWith(files, "new", nil, "--pull", "always", "db").expect(t, command.ExitOK) }
 				withTool := strings.Replace(projectWithDatabase("db:1", "b"), "services:", "services:\n  tool: {image: '"+closedRegistry+"db:1'}", 1)
-				s.upWith(withTool, "old", onceBefore(method, upgrade)).expect(t, ExitOK)
+				s.upWith(withTool, "old", onceBefore(method, upgrade)).expect(t, command.ExitOK)
 				s.expectImages("db="+pinned("db:1", "new"), "tool="+pinned("db:1", "new"), "web="+pinned("web:1", "old"))
 			})
 		})
@@ -93,27 +94,27 @@ func TestASlowUpKeepsTheImageThatIsDeployedByThen(t *testing.T) {
 
 func TestASlowUpDoesNotTakeBackANewTag(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.upWith(projectWithDatabase("db:1", "a"), "old", nil).expect(t, ExitOK)
-		upgrade := func() { s.upWith(projectWithDatabase("db:2", "a"), "new", nil).expect(t, ExitOK) }
+		s.upWith(projectWithDatabase("db:1", "a"), "old", nil).expect(t, command.ExitOK)
+		upgrade := func() { s.upWith(projectWithDatabase("db:2", "a"), "new", nil).expect(t, command.ExitOK) }
 		s.upWith(projectWithDatabase("db:1", "b"), "old", onceBefore("Apply", upgrade)).
-			expect(t, ExitError, "another deploy gave service app_db the image "+pinned("db:2", "new"), "Nothing was changed")
+			expect(t, command.ExitError, "another deploy gave service app_db the image "+pinned("db:2", "new"), "Nothing was changed")
 		s.expectImages("db=" + pinned("db:2", "new"))
 
 		// A rollback in the meantime has converted no data.
-		rollBack := func() { s.everyday("rollback", "-y").expect(t, ExitOK) }
-		s.upWith(projectWithDatabase("db:2", "b"), "new", onceBefore("Apply", rollBack)).expect(t, ExitOK)
+		rollBack := func() { s.everyday("rollback", "-y").expect(t, command.ExitOK) }
+		s.upWith(projectWithDatabase("db:2", "b"), "new", onceBefore("Apply", rollBack)).expect(t, command.ExitOK)
 		s.expectImages("db=" + pinned("db:2", "new"))
 	})
 }
 
 func TestASlowUpDoesNotTakeBackATagThatAnUndoHasSpared(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.upWith(projectWithDatabase("db:1", "a"), "old", nil).expect(t, ExitOK)
+		s.upWith(projectWithDatabase("db:1", "a"), "old", nil).expect(t, command.ExitOK)
 		upgrade := func() {
 			s.write("stack.yml", strings.Replace(projectWithDatabase("db:2", "a"), "services:", "services:\n  api: {image: crash, depends_on: [db]}", 1))
-			s.everyday("up").expect(t, ExitFailed)
+			s.everyday("up").expect(t, command.ExitFailed)
 		}
-		s.upWith(projectWithDatabase("db:1", "b"), "old", onceBefore("Apply", upgrade)).expect(t, ExitError, "another deploy gave service app_db")
+		s.upWith(projectWithDatabase("db:1", "b"), "old", onceBefore("Apply", upgrade)).expect(t, command.ExitError, "another deploy gave service app_db")
 		s.expectImages("db=" + closedRegistry + "db:2")
 	})
 }
@@ -121,11 +122,11 @@ func TestASlowUpDoesNotTakeBackATagThatAnUndoHasSpared(t *testing.T) {
 func TestUpTakesNoImageThatARunningDeployLeavesAlone(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		files := projectWithDatabase("db:1", "a")
-		s.upWith(files, "old", nil).expect(t, ExitOK)
+		s.upWith(files, "old", nil).expect(t, command.ExitOK)
 		slow := strings.Replace(files, "services:", "services:\n  worker: {image: slow-pull}", 1)
 		_, wait := s.start("slow.yml", slow, "--compose")
-		s.upWith(files, "new", nil, "--pull", "always", "--no-deps", "db").expect(t, ExitOK)
-		s.upWith(files, "new", nil).expect(t, ExitOK)
+		s.upWith(files, "new", nil, "--pull", "always", "--no-deps", "db").expect(t, command.ExitOK)
+		s.upWith(files, "new", nil).expect(t, command.ExitOK)
 		wait()
 		s.expectImages("db=" + pinned("db:1", "new"))
 	})
@@ -135,7 +136,7 @@ func TestUpRepeatsNoCallBeforeItApplies(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		for _, setting := range []string{"first", "second"} {
 			var calls []string
-			s.upWith(projectWithDatabase("db:1", setting), "old", func(method string) { calls = append(calls, method) }).expect(t, ExitOK)
+			s.upWith(projectWithDatabase("db:1", setting), "old", func(method string) { calls = append(calls, method) }).expect(t, command.ExitOK)
 			calls = append(calls[:slices.Index(calls, "Apply")], "ResolveImage")
 			if distinct := slices.Compact(slices.Sorted(slices.Values(calls))); len(calls) > 15 || len(distinct) < len(calls) {
 				t.Errorf("the %s up makes %d calls: %v", setting, len(calls), calls)

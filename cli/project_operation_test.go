@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	"skep/cli/command"
 )
 
 func TestOperationsActOnTheServicesOfTheNamedFiles(t *testing.T) {
@@ -19,13 +21,13 @@ services:
 		with := func(file string, args ...string) result {
 			return s.ctl(append([]string{"-f", filepath.Join(s.dir, file), "-papp"}, args...)...)
 		}
-		s.everyday("up").expect(t, ExitOK)
-		with("tools.yml", "up", "--pull", "never").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
+		with("tools.yml", "up", "--pull", "never").expect(t, command.ExitOK)
 		for _, step := range []struct {
 			verb    string
 			running int
 		}{{"stop", 1}, {"start", 2}, {"restart", 2}} {
-			with("tools.yml", step.verb).expect(t, ExitOK)
+			with("tools.yml", step.verb).expect(t, command.ExitOK)
 			s.expectRunningTasks(step.running)
 		}
 		s.expectTaskCount("app_admin", 3)
@@ -33,10 +35,10 @@ services:
 		s.expectTaskCount("app_seed", 1)
 		s.expectTaskCount("app_migrate", 1)
 
-		with("other.yml", "stop").expect(t, ExitNotFound, "no service of these files is deployed")
-		with("broken.yml", "stop").expect(t, ExitError, "-p NAME without -f")
+		with("other.yml", "stop").expect(t, command.ExitNotFound, "no service of these files is deployed")
+		with("broken.yml", "stop").expect(t, command.ExitError, "-p NAME without -f")
 		s.expectRunningTasks(2)
-		s.ctl("-papp", "stop").expect(t, ExitOK)
+		s.ctl("-papp", "stop").expect(t, command.ExitOK)
 		s.expectRunningTasks(0)
 	})
 }
@@ -63,21 +65,21 @@ func TestDependentRestartsOnceItsDependencyIsReady(t *testing.T) {
 		}
 		s.write("stack.yml", fmt.Sprintf(followingProject, "slow:1"))
 		s.everyday("up").lacks(t, "Error", "ignored")
-		s.everyday("up").expect(t, ExitOK, "Nothing to change")
+		s.everyday("up").expect(t, command.ExitOK, "Nothing to change")
 		expectTasks(1)
-		s.everyday("restart", "db").expect(t, ExitOK)
+		s.everyday("restart", "db").expect(t, command.ExitOK)
 		expectTasks(2)
 
 		s.write("stack.yml", fmt.Sprintf(followingProject, "slow:2"))
-		s.everyday("plan").expect(t, ExitChanges, "app_front", "it restarts after its dependency")
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("plan").expect(t, command.ExitChanges, "app_front", "it restarts after its dependency")
+		s.everyday("up").expect(t, command.ExitOK)
 		expectTasks(3)
-		s.everyday("plan").expect(t, ExitOK)
-		s.everyday("rollback", "-y").expect(t, ExitOK)
+		s.everyday("plan").expect(t, command.ExitOK)
+		s.everyday("rollback", "-y").expect(t, command.ExitOK)
 		expectTasks(4)
 
-		s.everyday("stop", "web").expect(t, ExitOK)
-		s.everyday("restart", "db").expect(t, ExitOK)
+		s.everyday("stop", "web").expect(t, command.ExitOK)
+		s.everyday("restart", "db").expect(t, command.ExitOK)
 		s.expectTaskCount("app_web", 4)
 		s.expectTaskCount("app_front", 4)
 	})

@@ -12,11 +12,13 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/cli/command"
+	"skep/cli/servicecmd"
 )
 
 func (r result) expectOutput(t *testing.T, want string) {
 	t.Helper()
-	if r.status != ExitOK || r.out != want {
+	if r.status != command.ExitOK || r.out != want {
 		t.Errorf("got %+v, want the output %q", r, want)
 	}
 }
@@ -38,29 +40,29 @@ func TestProjectStatus(t *testing.T) {
 			return ctlOver(s.t.Context(), withoutPairingWarning{s.Machine(s.via).Socket()}, append(flags, "status")...)
 		}
 		s.write("stack.yml", fmt.Sprintf(everydayProject, 1, "web"))
-		s.everyday("status").expect(t, ExitNotFound, "swarmctl up")
-		s.everyday("up", "-m", "first").expect(t, ExitOK)
-		status("-papp").expect(t, ExitOK, "Stack app: no problems", "db", "1/1", "m1", "revision 1", ": first", "Last backup: none")
+		s.everyday("status").expect(t, command.ExitNotFound, "swarmctl up")
+		s.everyday("up", "-m", "first").expect(t, command.ExitOK)
+		status("-papp").expect(t, command.ExitOK, "Stack app: no problems", "db", "1/1", "m1", "revision 1", ": first", "Last backup: none")
 		s.everyday("ps", "postgres").lacks(t, "web", "Error")
-		s.ctlAs("eye", &skep.Rights{Role: skep.Rights_READ}, "status").expect(t, ExitOK, "The swarm: 1 problem", "unpaired", "app", "revision 1", "m1")
+		s.ctlAs("eye", &skep.Rights{Role: skep.Rights_READ}, "status").expect(t, command.ExitOK, "The swarm: 1 problem", "unpaired", "app", "revision 1", "m1")
 		ci := s.deployUser()
-		ci("-p", "app", "status").expect(t, ExitOK, "not everything was checked", "Not checked: the health")
+		ci("-p", "app", "status").expect(t, command.ExitOK, "not everything was checked", "Not checked: the health")
 
-		s.ctl("service", "create", "-d", "broken", "--image", "crash").expect(t, ExitOK)
+		s.ctl("service", "create", "-d", "broken", "--image", "crash").expect(t, command.ExitOK)
 		s.Wait(3 * time.Minute)
-		status("-papp").expect(t, ExitOK, "no problems", "The rest of the swarm has problems")
-		status().expect(t, ExitOK, "1 problem", "broken", "next:", "STACK")
+		status("-papp").expect(t, command.ExitOK, "no problems", "The rest of the swarm has problems")
+		status().expect(t, command.ExitOK, "1 problem", "broken", "next:", "STACK")
 		ci("status").lacks(t, "broken", "no problems", "Error")
 
-		s.everyday("stop", "web").expect(t, ExitOK)
-		status("-papp").expect(t, ExitOK, "1 of 4 services stopped")
+		s.everyday("stop", "web").expect(t, command.ExitOK)
+		status("-papp").expect(t, command.ExitOK, "1 of 4 services stopped")
 		s.everyday("ps", "--services").expectOutput(t, "db\nmail\n")
-		s.ctl("service", "scale", "-d", "app_web=0").expect(t, ExitOK)
+		s.ctl("service", "scale", "-d", "app_web=0").expect(t, command.ExitOK)
 		status().lacks(t, "Stalled")
-		status("-papp").expect(t, ExitOK, "no problems")
-		s.ctl("service", "update", "-d", "app_mail", "--image", "crash").expect(t, ExitOK)
+		status("-papp").expect(t, command.ExitOK, "no problems")
+		s.ctl("service", "update", "-d", "app_mail", "--image", "crash").expect(t, command.ExitOK)
 		s.Wait(3 * time.Minute)
-		ci("-p", "app", "status").expect(t, ExitOK, "1 problem", "app_mail", "next:", "SERVICE")
+		ci("-p", "app", "status").expect(t, command.ExitOK, "1 problem", "app_mail", "next:", "SERVICE")
 	})
 }
 
@@ -68,14 +70,14 @@ func TestAskingForUpdatesRestartsNothing(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		const project = "services: {web: {image: '127.0.0.1:1/web:1', restart: always%s}}"
 		s.write("stack.yml", fmt.Sprintf(project, ""))
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 		s.everyday("status").lacks(t, "Next update")
 		before := s.ctl("stack", "ps", "-q", "app")
 
 		s.write("stack.yml", fmt.Sprintf(project, ", x-skep: {update: weekly}"))
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 		s.Wait(time.Minute)
-		s.everyday("status").expect(t, ExitOK, "Next update: 127.0.0.1:1/web:1 ", " at Sun ")
+		s.everyday("status").expect(t, command.ExitOK, "Next update: 127.0.0.1:1/web:1 ", " at Sun ")
 		s.ctl("stack", "ps", "-q", "app").expectOutput(t, before.out)
 	})
 }
@@ -83,12 +85,12 @@ func TestAskingForUpdatesRestartsNothing(t *testing.T) {
 func TestProjectLogs(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: crash, deploy: {restart_policy: {condition: none}}}}")
-		s.everyday("up").expect(t, ExitFailed)
+		s.everyday("up").expect(t, command.ExitFailed)
 		s.everyday("logs", "--no-log-prefix", "-n1").expectOutput(t, "line 32 \x1b[2J\n")
 		s.everyday("logs", "-n", "0", "web").expectOutput(t, "")
 		s.everyday("logs", "--until", "1h").expectOutput(t, "")
-		s.everyday("logs", "--until", "0s").expect(t, ExitOK, "web.1@m1 | line 01", "line 32")
-		s.everyday("logs", "-n", "web").expect(t, ExitError, "neither a number")
+		s.everyday("logs", "--until", "0s").expect(t, command.ExitOK, "web.1@m1 | line 01", "line 32")
+		s.everyday("logs", "-n", "web").expect(t, command.ExitError, "neither a number")
 	})
 }
 
@@ -105,27 +107,27 @@ services:
 			return ci(append([]string{"-f", filepath.Join(s.dir, "stack.yml"), "-papp", "run"}, args...)...)
 		}
 		s.write("stack.yml", fmt.Sprintf(project, 1))
-		run("web").expect(t, exitNoStatus, "'swarmctl up web'")
-		s.everyday("up", "--no-deps", "web", "tool").expect(t, ExitOK)
-		run("web").expect(t, exitNoStatus, "'swarmctl up db'")
-		s.everyday("up").expect(t, ExitOK)
-		run("tool").expect(t, exitNoStatus, "allow-exec")
+		run("web").expect(t, servicecmd.ExitNoStatus, "'swarmctl up web'")
+		s.everyday("up", "--no-deps", "web", "tool").expect(t, command.ExitOK)
+		run("web").expect(t, servicecmd.ExitNoStatus, "'swarmctl up db'")
+		s.everyday("up").expect(t, command.ExitOK)
+		run("tool").expect(t, servicecmd.ExitNoStatus, "allow-exec")
 		s.everyday("ps", "--services").expectOutput(t, "db\ntool\nweb\n")
-		s.everyday("stop").expect(t, ExitOK)
+		s.everyday("stop").expect(t, command.ExitOK)
 		run("--no-deps", "web").lacks(t, "Warning")
 		s.everyday("ps", "--services").expectOutput(t, "")
 		s.write("stack.yml", fmt.Sprintf(project, 2))
-		run("web", "ls", "-p").expect(t, exitNoStatus, "the files differ in environment", "allow-exec")
+		run("web", "ls", "-p").expect(t, servicecmd.ExitNoStatus, "the files differ in environment", "allow-exec")
 		s.everyday("ps", "--services").expectOutput(t, "db\n")
-		run("-p", "80:80", "web").expect(t, ExitError, "port-forward")
-		run("--build", "web").expect(t, exitNoStatus, "up --build web")
+		run("-p", "80:80", "web").expect(t, command.ExitError, "port-forward")
+		run("--build", "web").expect(t, servicecmd.ExitNoStatus, "up --build web")
 	})
 }
 
 func TestProjectCompletion(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {db: {image: db, volumes: ['data:/d']}, tool: {image: t, profiles: [x]}}\nvolumes: {data: }")
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 		file := "-f " + filepath.Join(s.dir, "stack.yml")
 		for line, want := range map[string]string{
 			file + " up ": "db\ntool\n", file + " logs -f db ": "tool\n", file + " exec db ": "", "-p app stop ": "db\n",
@@ -151,14 +153,14 @@ volumes: {data: }`
 		s.deploy("services: {web: {image: web, deploy: {placement: {constraints: [node.hostname==m1]}}}}")
 		for _, node := range []string{"m1", "w1"} {
 			s.write("other.yml", fmt.Sprintf(other, node))
-			s.ctl("stack", "deploy", "--resolve-image", "never", "-c", filepath.Join(s.dir, "other.yml"), "other").expect(t, ExitOK)
+			s.ctl("stack", "deploy", "--resolve-image", "never", "-c", filepath.Join(s.dir, "other.yml"), "other").expect(t, command.ExitOK)
 		}
-		status("other").expect(t, ExitOK, "1 problem", "left volume other_data behind on node m1")
-		status("app").expect(t, ExitOK, "no problems", "The rest of the swarm has problems")
+		status("other").expect(t, command.ExitOK, "1 problem", "left volume other_data behind on node m1")
+		status("app").expect(t, command.ExitOK, "no problems", "The rest of the swarm has problems")
 
-		s.ctl("service", "create", "-d", "caddy", "--image", "crash", "--network", "app_default", "--publish", "443:443").expect(t, ExitOK)
+		s.ctl("service", "create", "-d", "caddy", "--image", "crash", "--network", "app_default", "--publish", "443:443").expect(t, command.ExitOK)
 		s.Wait(3 * time.Minute)
-		status("app").expect(t, ExitOK, "1 problem", "service caddy")
+		status("app").expect(t, command.ExitOK, "1 problem", "service caddy")
 		status("other").lacks(t, "caddy")
 	})
 }

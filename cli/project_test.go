@@ -10,8 +10,9 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/api/skep"
-	"skep/internal/health/problem"
+	"skep/cli/command"
+	"skep/cli/output"
+	"skep/cli/stackcmd"
 )
 
 // everyday runs a project command on stack.yml.
@@ -41,47 +42,47 @@ func TestUpIsUndoneOnceADeployHasSucceeded(t *testing.T) {
 			return s.everyday("up", "-d")
 		}
 		for _, image := range []string{"crash:1", "crash:2"} {
-			up(image).expect(t, ExitFailed, "its services stay")
+			up(image).expect(t, command.ExitFailed, "its services stay")
 			s.expectNames("service", "app_web")
 		}
-		up("web:1").expect(t, ExitOK, "Deployed revision 3 in ")
-		up("web:1").expect(t, ExitOK, "Nothing to change")
-		up("crash:3").expect(t, ExitFailed, "rolled back to revision 3")
-		up("web:2").expect(t, ExitOK)
-		s.everyday("rollback", "-y").expect(t, ExitOK, "web:2 -> web:1")
+		up("web:1").expect(t, command.ExitOK, "Deployed revision 3 in ")
+		up("web:1").expect(t, command.ExitOK, "Nothing to change")
+		up("crash:3").expect(t, command.ExitFailed, "rolled back to revision 3")
+		up("web:2").expect(t, command.ExitOK)
+		s.everyday("rollback", "-y").expect(t, command.ExitOK, "web:2 -> web:1")
 		s.write("stack.yml", "services: {web: {image: slow}}")
-		s.everyday("up", "--wait-timeout", "9").expect(t, ExitFailed, "timed out after 9s", "rolled back")
+		s.everyday("up", "--wait-timeout", "9").expect(t, command.ExitFailed, "timed out after 9s", "rolled back")
 	})
 }
 
 func TestUpSelectsServices(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", fmt.Sprintf(everydayProject, 1, "lingering:1"))
-		s.everyday("up", "wbe").expect(t, ExitError, `no service "wbe"`, "web")
-		s.everyday("up", "postgres").expect(t, ExitOK)
+		s.everyday("up", "wbe").expect(t, command.ExitError, `no service "wbe"`, "web")
+		s.everyday("up", "postgres").expect(t, command.ExitOK)
 		s.expectNames("service", "app_db")
-		s.everyday("up", "web", "debug").expect(t, ExitOK)
+		s.everyday("up", "web", "debug").expect(t, command.ExitOK)
 		s.everyday("up", "--remove-orphans", "mail").lacks(t, "Error", "not selected")
 		s.expectNames("service", "app_db", "app_debug", "app_mail", "app_migrate", "app_web")
-		s.everyday("plan").expect(t, ExitOK, "matches its files")
+		s.everyday("plan").expect(t, command.ExitOK, "matches its files")
 		s.operate("stop", "app_web", "app_db") // the order outlasts a deploy of other services
-		s.everyday("start").expect(t, ExitOK)
+		s.everyday("start").expect(t, command.ExitOK)
 
-		s.everyday("up", "--force-recreate", "web").expect(t, ExitOK)
+		s.everyday("up", "--force-recreate", "web").expect(t, command.ExitOK)
 		s.expectTaskCount("app_web", 3)
-		s.everyday("up", "--force-recreate", "migrate").expect(t, ExitError, "swarmctl job run app_migrate")
-		s.everyday("plan").expect(t, ExitOK)
+		s.everyday("up", "--force-recreate", "migrate").expect(t, command.ExitError, "swarmctl job run app_migrate")
+		s.everyday("plan").expect(t, command.ExitOK)
 
 		s.write("stack.yml", fmt.Sprintf(everydayProject, 2, "web:2"))
 		s.everyday("up", "--no-deps", "web").lacks(t, "Error", "tuning")
 		s.expectTaskCount("app_web", 4)
 		s.expectTaskCount("app_db", 2)
-		s.everyday("plan", "mail").expect(t, ExitOK, "only the selected services")
-		s.everyday("plan").expect(t, ExitChanges, "db:1 -> db:2")
+		s.everyday("plan", "mail").expect(t, command.ExitOK, "only the selected services")
+		s.everyday("plan").expect(t, command.ExitChanges, "db:1 -> db:2")
 
 		s.write("stack.yml", "services: {mail: {image: mail}}")
-		s.everyday("up").expect(t, ExitOK, "--remove-orphans removes it")
-		s.everyday("up", "--remove-orphans").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK, "--remove-orphans removes it")
+		s.everyday("up", "--remove-orphans").expect(t, command.ExitOK)
 		s.expectNames("service", "app_mail")
 	})
 }
@@ -93,13 +94,13 @@ func TestSingleServicesStopAndStart(t *testing.T) {
 			command string
 			running int
 		}{{"stop", 0}, {"start postgres", 1}, {"stop db", 0}, {"start web", 2}, {"restart web", 2}, {"stop db", 1}, {"up", 3}} {
-			s.everyday(strings.Fields(step.command)...).expect(t, ExitOK)
+			s.everyday(strings.Fields(step.command)...).expect(t, command.ExitOK)
 			s.expectRunningTasks(step.running)
 		}
 		s.expectTaskCount("app_web", 3)
 		s.expectTaskCount("app_migrate", 1)
-		s.everyday("restart", "migrate").expect(t, ExitError, "swarmctl job run app_migrate")
-		s.everyday("stop", "debug").expect(t, ExitNotFound, "db, mail, migrate, web")
+		s.everyday("restart", "migrate").expect(t, command.ExitError, "swarmctl job run app_migrate")
+		s.everyday("stop", "debug").expect(t, command.ExitNotFound, "db, mail, migrate, web")
 	})
 }
 
@@ -108,9 +109,9 @@ func TestAServiceMustStayUpAfterAStop(t *testing.T) {
 		t.Run(verb, func(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				s.deploy("services: {web: {image: web, restart: always}}", "--compose")
-				s.everyday("stop").expect(s.t, ExitOK)
+				s.everyday("stop").expect(s.t, command.ExitOK)
 				s.Machine("m1").Script = func(*api.Task) fake.Script { return fake.Script{Run: 3 * time.Second, ExitCode: 1} }
-				s.everyday(verb).expect(s.t, ExitFailed)
+				s.everyday(verb).expect(s.t, command.ExitFailed)
 			})
 		})
 	}
@@ -123,7 +124,7 @@ func TestProjectFlagsBeforeTheVerb(t *testing.T) {
 		"-f name=web service ls":                  "-f name=web service ls",
 		"-f":                                      "-f",
 	} {
-		got := expandProjectFlags(newRootCommand(newApp(Streams{}, &connection{})), strings.Fields(line))
+		got := stackcmd.ExpandProjectFlags(newRootCommand(command.NewApp(output.Streams{}, &command.Connection{})), strings.Fields(line))
 		if !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("%s becomes %q, want %s", line, got, want)
 		}
@@ -134,8 +135,8 @@ func TestPartialUpLeavesARunningDeployItsUndo(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy(fmt.Sprintf(everydayProject, 1, "web"), "--compose")
 		s.deploy(fmt.Sprintf(everydayProject, 2, "crash"), "--compose", "--atomic", "--detach")
-		s.everyday("up", "db").expect(t, ExitOK, "which also changes")
-		s.everyday("plan").expect(t, ExitChanges, "web:latest -> crash")
+		s.everyday("up", "db").expect(t, command.ExitOK, "which also changes")
+		s.everyday("plan").expect(t, command.ExitChanges, "web:latest -> crash")
 	})
 }
 
@@ -144,28 +145,6 @@ func TestRollbackSkipsRevisionsOfIdleServices(t *testing.T) {
 		s.deploy("services: {web: {image: 'web:1'}}", "--compose")
 		s.deploy("services: {web: {image: 'web:2'}}", "--compose")
 		s.deploy("services: {web: {image: 'web:2'}, tool: {image: tool, scale: 0}}", "--compose")
-		s.everyday("rollback", "-y").expect(t, ExitOK, "back at revision 1")
+		s.everyday("rollback", "-y").expect(t, command.ExitOK, "back at revision 1")
 	})
-}
-
-func TestOnlyAWarningAboutItsAnswerFailsAStartingSite(t *testing.T) {
-	t.Parallel()
-	d := &skep.StackDeploy{Services: []*skep.DeployedService{{Name: "app_web", Id: "web"}, {Name: "app_mail", Id: "mail"}}}
-	sites := []*skep.CheckedSite{{Service: "app_web", Answer: &skep.SiteAnswer{Fault: skep.SiteFault_SITE_FAULT_BAD_GATEWAY}}}
-	for _, test := range []struct {
-		kind     problem.Kind
-		service  string
-		severity skep.Problem_Severity
-		fails    bool
-	}{
-		{problem.ServiceNotListening, "web", skep.Problem_WARNING, true},
-		{problem.ServiceNotListening, "web", skep.Problem_NOTE, false},
-		{problem.ServiceNotListening, "mail", skep.Problem_WARNING, false},
-		{problem.SiteCertificate, "web", skep.Problem_WARNING, false},
-	} {
-		p := &skep.Problem{Id: test.kind.ID(test.service), ServiceId: test.service, Severity: test.severity}
-		if err := errBrokenSite(d, &skep.CheckSitesResponse{Sites: sites, Problems: []*skep.Problem{p}}); (err != nil) != test.fails {
-			t.Errorf("%v: got %v", p, err)
-		}
-	}
 }

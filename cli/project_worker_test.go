@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skep/cli/command"
 )
 
 const workerProject = `
@@ -20,7 +22,7 @@ func TestWorkerThatExitsByDesignIsNoProblem(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				up := func(worker, web int) {
 					s.write("stack.yml", fmt.Sprintf(workerProject, worker, replicas, web))
-					s.everyday("up").expect(s.t, ExitOK, "Deployed revision")
+					s.everyday("up").expect(s.t, command.ExitOK, "Deployed revision")
 				}
 				in := newInbox(s)
 				up(1, 1)
@@ -28,7 +30,7 @@ func TestWorkerThatExitsByDesignIsNoProblem(t *testing.T) {
 				for range 25 { // longer than a run and the restart delay
 					s.Wait(2 * time.Second)
 					r := s.everyday("status")
-					r.expect(s.t, ExitOK, "Note: service app_worker has exited with status 0 and been restarted")
+					r.expect(s.t, command.ExitOK, "Note: service app_worker has exited with status 0 and been restarted")
 					r.lacks(s.t, "Critical", "Warning: service", "not converged", "no running task")
 				}
 				up(1, 2)
@@ -49,8 +51,8 @@ func TestWorkerThatExitsByDesignIsNoProblem(t *testing.T) {
 func TestLongPullDoesNotMakeAnExitRoutine(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {worker: {image: slow-pull, restart: always}}")
-		s.everyday("up").expect(s.t, ExitOK)
+		s.everyday("up").expect(s.t, command.ExitOK)
 		s.Wait(5 * time.Minute)
-		s.everyday("status").expect(s.t, ExitOK, "it exited", "times in a row")
+		s.everyday("status").expect(s.t, command.ExitOK, "it exited", "times in a row")
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"skep/cli/command"
+	"skep/cli/stackcmd"
 	"skep/examples/https"
 )
 
@@ -28,13 +30,13 @@ func TestSiteGetsTheRetryOnlyFromAProxyThatHasIt(t *testing.T) {
 		} {
 			withoutSocket := strings.Replace(https.Proxy(), "- /var/run/docker.sock:/var/run/docker.sock", "", 1)
 			s.write("proxy.yml", strings.Replace(withoutSocket, c.from, c.to, 1))
-			expect(s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")), ExitOK, "")
-			expect(s.stack("deploy", "--compose"), ExitOK, c.says)
-			services, err := stackServices(s.t.Context(), s.Machine(s.via).Client().Control, "app")
+			expect(s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")), command.ExitOK, "")
+			expect(s.stack("deploy", "--compose"), command.ExitOK, c.says)
+			services, err := command.StackServices(s.t.Context(), s.Machine(s.via).Client().Control, "app")
 			if err != nil || services[0].Spec.Annotations.Labels["traefik.http.services.x-skep-app_web.middlewares"] != c.middlewares {
 				s.t.Fatalf("%v: got %v, %v", c, services, err)
 			}
-			expect(s.stack("plan", "--compose"), ExitOK, c.says)
+			expect(s.stack("plan", "--compose"), command.ExitOK, c.says)
 		}
 		s.expectTaskCount("app_web", 1)
 	})
@@ -43,16 +45,16 @@ func TestSiteGetsTheRetryOnlyFromAProxyThatHasIt(t *testing.T) {
 func TestSiteWithHTTP2GetsNoRetry(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("proxy.yml", strings.Replace(https.Proxy(), "- /var/run/docker.sock:/var/run/docker.sock", "", 1))
-		if r := s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")); r.status != ExitOK {
+		if r := s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")); r.status != command.ExitOK {
 			s.t.Fatalf("got %+v", r)
 		}
 		for _, c := range []struct{ scheme, middlewares string }{{"http", "next-replica@file"}, {"h2c", ""}, {"https", ""}} {
 			label := "traefik.http.services.site.loadBalancer.server.scheme=" + c.scheme
 			s.write("stack.yml", "services: {web: {image: a, x-skep: {site: a.test, port: 80}, deploy: {labels: ["+label+"]}}}")
-			if r := s.stack("deploy", "--compose"); r.status != ExitOK {
+			if r := s.stack("deploy", "--compose"); r.status != command.ExitOK {
 				s.t.Fatalf("%v: got %+v", c, r)
 			}
-			services, err := stackServices(s.t.Context(), s.Machine(s.via).Client().Control, "app")
+			services, err := command.StackServices(s.t.Context(), s.Machine(s.via).Client().Control, "app")
 			if err != nil || services[0].Spec.Annotations.Labels["traefik.http.services.x-skep-app_web.middlewares"] != c.middlewares {
 				s.t.Fatalf("%v: got %v, %v", c, services, err)
 			}
@@ -63,7 +65,7 @@ func TestSiteWithHTTP2GetsNoRetry(t *testing.T) {
 
 func TestProxyInitRefusesBeforeItWrites(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.write(proxyOverride, "services: {traefik: {image: 'localhost:1/traefik'}}")
+		s.write(stackcmd.ProxyOverride, "services: {traefik: {image: 'localhost:1/traefik'}}")
 		s.write("docker-compose.yml", "")
 		for service, want := range map[string]string{
 			"image: traefik":              "already has the proxy app_web",
@@ -72,7 +74,7 @@ func TestProxyInitRefusesBeforeItWrites(t *testing.T) {
 		} {
 			s.deploy("services: {web: {" + service + "}}")
 			r := s.ctl("proxy", "init", s.dir)
-			if _, err := os.Stat(filepath.Join(s.dir, proxyFile)); err == nil || r.status != 1 || !strings.Contains(r.errs, want) {
+			if _, err := os.Stat(filepath.Join(s.dir, stackcmd.ProxyFile)); err == nil || r.status != 1 || !strings.Contains(r.errs, want) {
 				s.t.Errorf("%s: got %+v, and for the file %v", service, r, err)
 			}
 		}

@@ -13,6 +13,8 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
+	"skep/cli/output"
 	"skep/internal/access/rights"
 	"skep/internal/images/registry"
 	"skep/internal/state"
@@ -21,10 +23,10 @@ import (
 
 func (s *stackSwarm) login(scope, password string) result {
 	var out, errs bytes.Buffer
-	streams := Streams{In: strings.NewReader(password + "\n"), Out: &out, Err: &errs}
-	a := newApp(streams, &connection{grpc: rights.Conn{ClientConnInterface: s.Machine(s.via).Socket()}})
+	streams := output.Streams{In: strings.NewReader(password + "\n"), Out: &out, Err: &errs}
+	a := command.NewApp(streams, &command.Connection{GRPC: rights.Conn{ClientConnInterface: s.Machine(s.via).Socket()}})
 	ctx := rights.With(s.t.Context(), rights.Admin("root")) // only a user's requests are audited
-	code := a.run(ctx, []string{"registry", "login", scope, "-u", "alice", "--password-stdin"})
+	code := run(ctx, a, []string{"registry", "login", scope, "-u", "alice", "--password-stdin"})
 	return result{code, out.String(), errs.String()}
 }
 
@@ -57,18 +59,18 @@ func TestStoredLoginReachesNodesAndNoClient(t *testing.T) {
 		}
 		hides(watch.Recv())
 
-		s.ctl("registry", "login", r.Host, "-u", "alice").expect(s.t, ExitError, "--password-stdin")
-		s.login(r.Host, "wrong").expect(s.t, ExitError, "refuses this login")
-		s.login(r.Host, password).expect(s.t, ExitOK, "Stored the login for "+r.Host)
-		s.login("localhost:1", password).expect(s.t, ExitOK, "Stored", "the login was not checked")
-		s.ctl("registry", "ls").expect(s.t, ExitOK, "REGISTRY", r.Host, "alice", "localhost:1")
+		s.ctl("registry", "login", r.Host, "-u", "alice").expect(s.t, command.ExitError, "--password-stdin")
+		s.login(r.Host, "wrong").expect(s.t, command.ExitError, "refuses this login")
+		s.login(r.Host, password).expect(s.t, command.ExitOK, "Stored the login for "+r.Host)
+		s.login("localhost:1", password).expect(s.t, command.ExitOK, "Stored", "the login was not checked")
+		s.ctl("registry", "ls").expect(s.t, command.ExitOK, "REGISTRY", r.Host, "alice", "localhost:1")
 		listed := s.ctl("registry", "ls", "-o", "json")
-		listed.expect(s.t, ExitOK, "alice")
+		listed.expect(s.t, command.ExitOK, "alice")
 		listed.lacks(s.t, password)
 
 		s.deploy("services: {web: {image: "+r.Host+"/web}}", "--resolve-image", "required")
-		s.ctl("service", "create", "api", "--image", r.Host+"/api", "--resolve-image").expect(s.t, ExitOK)
-		s.ctl("service", "inspect", "api").expect(s.t, ExitOK, fakeregistry.Digest(0))
+		s.ctl("service", "create", "api", "--image", r.Host+"/api", "--resolve-image").expect(s.t, command.ExitOK)
+		s.ctl("service", "inspect", "api").expect(s.t, command.ExitOK, fakeregistry.Digest(0))
 		if _, ok := pulledWith.Load(password); !ok {
 			s.t.Error("no node got the login")
 		}
@@ -79,13 +81,13 @@ func TestStoredLoginReachesNodesAndNoClient(t *testing.T) {
 		hides(control.ListTasks(ctx, &api.ListTasksRequest{}))
 
 		audited := s.ctl("audit", "-o", "json")
-		audited.expect(s.t, ExitOK, "registry-login")
+		audited.expect(s.t, command.ExitOK, "registry-login")
 		audited.lacks(s.t, password)
 
 		r.Set(fakeregistry.Behavior{Password: "changed"})
-		s.ctl("cluster", "health").expect(s.t, ExitOK, "the registry refuses the stored login for "+r.Host)
-		s.ctl("registry", "logout", r.Host).expect(s.t, ExitOK, r.Host)
-		s.ctl("registry", "logout", r.Host).expect(s.t, ExitNotFound, "no login is stored")
+		s.ctl("cluster", "health").expect(s.t, command.ExitOK, "the registry refuses the stored login for "+r.Host)
+		s.ctl("registry", "logout", r.Host).expect(s.t, command.ExitOK, r.Host)
+		s.ctl("registry", "logout", r.Host).expect(s.t, command.ExitNotFound, "no login is stored")
 		s.ctl("cluster", "health").lacks(s.t, "refuses")
 	})
 }
@@ -95,16 +97,16 @@ func TestUncheckedTagIsReportedOrFails(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		image := r.Host + "/web:1"
 		s.deploy("services: {web: {image: '"+image+"'}}", "--resolve-image", "always").lacks(s.t, "not checked")
-		s.stack("plan", "--resolve-image", "required").expect(s.t, ExitOK, "No changes")
+		s.stack("plan", "--resolve-image", "required").expect(s.t, command.ExitOK, "No changes")
 		if pulls, _ := r.Counts(); pulls != 1 {
 			s.t.Errorf("a deploy and a plan cost %d pulls, want 1", pulls)
 		}
 		r.Set(fakeregistry.Behavior{Status: http.StatusTooManyRequests})
-		s.stack("deploy", "--resolve-image", "always").expect(s.t, ExitOK,
+		s.stack("deploy", "--resolve-image", "always").expect(s.t, command.ExitOK,
 			"has converged, but the tag of "+image+" was not checked", "429", "the tag was not checked")
 		for _, verb := range []string{"plan", "deploy"} {
-			s.stack(verb, "--resolve-image", "required").expect(s.t, ExitError, "429", "Nothing was changed")
+			s.stack(verb, "--resolve-image", "required").expect(s.t, command.ExitError, "429", "Nothing was changed")
 		}
-		s.ctl("service", "inspect", "app_web").expect(s.t, ExitOK, fakeregistry.Digest(0))
+		s.ctl("service", "inspect", "app_web").expect(s.t, command.ExitOK, fakeregistry.Digest(0))
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"skep/api/skep"
+	"skep/cli/command"
 	"skep/internal/health/problem"
 )
 
@@ -62,7 +63,7 @@ func TestPastedRemedyEndsItsProblem(t *testing.T) {
 	t.Parallel()
 	const web = "services: {web: {image: %s}, other: {image: %s}}"
 	create := func(s *stackSwarm, flags string) {
-		s.ctl(strings.Fields("service create web --detach "+flags)...).expect(s.t, ExitOK)
+		s.ctl(strings.Fields("service create web --detach "+flags)...).expect(s.t, command.ExitOK)
 	}
 	for name, c := range map[string]struct {
 		managers int
@@ -74,7 +75,7 @@ func TestPastedRemedyEndsItsProblem(t *testing.T) {
 		"lost manager": {4, func(s *stackSwarm) { s.Kill("m2") },
 			"manager m2 is unreachable", []string{"node demote", "node rm"}},
 		"drained node": {1, func(s *stackSwarm) {
-			s.ctl("node", "drain", "w1").expect(s.t, ExitOK)
+			s.ctl("node", "drain", "w1").expect(s.t, command.ExitOK)
 			create(s, "--image web --constraint node.hostname==w1")
 		}, "service web is down", []string{"node activate"}},
 		"given up": {1, func(s *stackSwarm) {
@@ -88,17 +89,17 @@ func TestPastedRemedyEndsItsProblem(t *testing.T) {
 		"failed update": {1, func(s *stackSwarm) {
 			create(s, "--image web")
 			s.Wait(time.Minute)
-			s.ctl("service", "update", "web", "--image", "missing").expect(s.t, ExitFailed)
+			s.ctl("service", "update", "web", "--image", "missing").expect(s.t, command.ExitFailed)
 		}, "the update of service web is paused", []string{"service rollback"}},
 		"failed deploy": {1, func(s *stackSwarm) {
 			s.deploy(fmt.Sprintf(web, "web", "web"))
 			s.write("stack.yml", fmt.Sprintf(web, "missing", "web:2"))
-			s.stack("deploy").expect(s.t, ExitFailed)
+			s.stack("deploy").expect(s.t, command.ExitFailed)
 			s.ctl("service", "explain", "app_web").lacks(s.t, "service rollback")
 		}, "the update of service app_web is paused", []string{"stack rollback"}},
 		"failed run": {1, func(s *stackSwarm) {
-			s.ctl("job", "run", "dump", "--image", "flaky", "--label", "skep.schedule=@yearly").expect(s.t, ExitOK)
-			s.ctl("job", "run", "dump").expect(s.t, ExitFailed)
+			s.ctl("job", "run", "dump", "--image", "flaky", "--label", "skep.schedule=@yearly").expect(s.t, command.ExitOK)
+			s.ctl("job", "run", "dump").expect(s.t, command.ExitFailed)
 			s.write("repaired", "")
 		}, "the last run of job dump failed", []string{"job history", "job run"}},
 		"data left behind": {1, func(s *stackSwarm) {
@@ -114,12 +115,12 @@ func TestPastedRemedyEndsItsProblem(t *testing.T) {
 				if !strings.HasPrefix(p.GetWhat(), c.title) {
 					s.t.Fatalf("got %v, want %q", p, c.title)
 				}
-				for _, command := range c.commands {
+				for _, commandLine := range c.commands {
 					var confirmation []string
-					if command == "stack rollback" { // there is no terminal to ask on
+					if commandLine == "stack rollback" { // there is no terminal to ask on
 						confirmation = []string{"--yes"}
 					}
-					s.paste(p.Next, command, confirmation...).expect(s.t, ExitOK)
+					s.paste(p.Next, commandLine, confirmation...).expect(s.t, command.ExitOK)
 				}
 				if s.Wait(time.Second); strings.Contains(s.ctl("cluster", "health", "-o", "json").out, p.Id) {
 					s.t.Errorf("%s outlasts its remedy: %s", p.Id, p.Next)
@@ -131,11 +132,11 @@ func TestPastedRemedyEndsItsProblem(t *testing.T) {
 
 func TestAdviceEndsAStuckRun(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.ctl("job", "run", "dump", "--image", "web", "--label", "skep.schedule=* * * * *").expect(s.t, ExitOK)
+		s.ctl("job", "run", "dump", "--image", "web", "--label", "skep.schedule=* * * * *").expect(s.t, command.ExitOK)
 		s.Wait(3 * time.Minute)
 		advice := strings.ReplaceAll(s.worstProblem().GetNext(), "DURATION", "1h")
-		s.paste(advice, "job stop").expect(s.t, ExitOK)
-		s.paste(advice, "service update").expect(s.t, ExitOK)
+		s.paste(advice, "job stop").expect(s.t, command.ExitOK)
+		s.paste(advice, "service update").expect(s.t, command.ExitOK)
 		s.ctl("cluster", "health").lacks(s.t, "is overdue")
 	})
 }
@@ -143,15 +144,15 @@ func TestAdviceEndsAStuckRun(t *testing.T) {
 func TestSecretOfAPausedUpdateNamesTheWayOut(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("key", "one")
-		s.ctl("secret", "create", "key", s.dir+"/key").expect(s.t, ExitOK)
-		s.ctl("service", "create", "web", "--image", "web", "--replicas", "2", "--secret", "key").expect(s.t, ExitOK)
-		s.ctl("service", "update", "web", "--secret-rm", "key", "--update-delay", "1m", "--detach").expect(s.t, ExitOK)
+		s.ctl("secret", "create", "key", s.dir+"/key").expect(s.t, command.ExitOK)
+		s.ctl("service", "create", "web", "--image", "web", "--replicas", "2", "--secret", "key").expect(s.t, command.ExitOK)
+		s.ctl("service", "update", "web", "--secret-rm", "key", "--update-delay", "1m", "--detach").expect(s.t, command.ExitOK)
 		s.Wait(time.Second)
-		s.ctl("service", "pause", "web").expect(s.t, ExitOK)
+		s.ctl("service", "pause", "web").expect(s.t, command.ExitOK)
 		refusal := s.ctl("secret", "rm", "key")
 		refusal.lacks(s.t, "wait for")
-		s.paste(refusal.errs, "service resume").expect(s.t, ExitOK)
-		s.ctl("secret", "rm", "key").expect(s.t, ExitOK)
+		s.paste(refusal.errs, "service resume").expect(s.t, command.ExitOK)
+		s.ctl("secret", "rm", "key").expect(s.t, command.ExitOK)
 	})
 }
 
@@ -166,12 +167,12 @@ services:
 `)
 		s.Wait(time.Minute)
 		const reason = "app_web.1: it exited with status 0 and will not be restarted"
-		s.ctl("service", "ls", "--filter", "name=app_web").expect(s.t, ExitOK, "0/1", reason)
-		s.ctl("service", "ls", "--filter", "name=app_migrate").expect(s.t, ExitOK, "0/1 (1 completed)")
-		s.ctl("stack", "ls").expect(s.t, ExitOK, "Failed", reason)
-		s.ctl("service", "explain", "app_web").expect(s.t, ExitOK, reason, "The service is down")
-		s.ctl("service", "wait", "app_web").expect(s.t, ExitFailed, reason)
-		s.ctl("cluster", "health").expect(s.t, ExitFailed, "Service app_web is down", "Critical: service app_web is down")
+		s.ctl("service", "ls", "--filter", "name=app_web").expect(s.t, command.ExitOK, "0/1", reason)
+		s.ctl("service", "ls", "--filter", "name=app_migrate").expect(s.t, command.ExitOK, "0/1 (1 completed)")
+		s.ctl("stack", "ls").expect(s.t, command.ExitOK, "Failed", reason)
+		s.ctl("service", "explain", "app_web").expect(s.t, command.ExitOK, reason, "The service is down")
+		s.ctl("service", "wait", "app_web").expect(s.t, command.ExitFailed, reason)
+		s.ctl("cluster", "health").expect(s.t, command.ExitFailed, "Service app_web is down", "Critical: service app_web is down")
 	})
 }
 
@@ -182,6 +183,6 @@ services:
   web: {image: once, deploy: {restart_policy: {condition: on-failure}, labels: {traefik.enable: "true"}}}
   db: {image: slow}
 `)
-		s.stack("deploy").expect(s.t, ExitFailed, "exited with status 0")
+		s.stack("deploy").expect(s.t, command.ExitFailed, "exited with status 0")
 	})
 }

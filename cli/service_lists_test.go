@@ -7,13 +7,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/cli/command"
 )
 
 // must runs a command line that has to succeed.
 func (s *swarm) must(line string) result {
 	s.t.Helper()
 	r := s.with(s.t.Context(), "data", strings.Fields(line)...)
-	if r.status != ExitOK {
+	if r.status != command.ExitOK {
 		s.t.Fatalf("swarmctl %s: exit status %d: %s", line, r.status, r.errs)
 	}
 	return r
@@ -96,7 +97,7 @@ func TestBareEnvName(t *testing.T) {
 			t.Errorf("%s: got %q and warning %q, want %q and %q", c.line, got, r.errs, c.want, c.warning)
 		}
 	}
-	s.ctl("service", "update", "web", "--env", "").expect(t, ExitError, "a variable has no name")
+	s.ctl("service", "update", "web", "--env", "").expect(t, command.ExitError, "a variable has no name")
 }
 
 func TestUpdateRollbackFlag(t *testing.T) {
@@ -104,25 +105,25 @@ func TestUpdateRollbackFlag(t *testing.T) {
 	s := newSwarm(t, 1, 0)
 	s.must("service create -d web --process web -e A=1 -e B=2")
 	s.must("service update -d web --env-rm A")
-	s.ctl("service", "update", "web", "--rollback", "--replicas", "2").expect(t, ExitError, "--rollback cannot be combined with --replicas")
+	s.ctl("service", "update", "web", "--rollback", "--replicas", "2").expect(t, command.ExitError, "--rollback cannot be combined with --replicas")
 	s.must("service update -d web --rollback")
-	s.must("service inspect web").expect(t, ExitOK, "A=1", "B=2")
+	s.must("service inspect web").expect(t, command.ExitOK, "A=1", "B=2")
 }
 
 func TestJobRerunRejectsSpecFlags(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, 0)
 	s.must("job run -d sums --process sums")
-	s.ctl("job", "run", "-d", "sums", "-e", "A=1").expect(t, ExitError, "omit --env")
+	s.ctl("job", "run", "-d", "sums", "-e", "A=1").expect(t, command.ExitError, "omit --env")
 }
 
 func TestNodeUpdateFlags(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, 1)
 	s.must("node update w1 --label-add a=1 --availability drain --role manager")
-	s.must("node update w1 --label b=2").expect(t, ExitOK, "dropped a; use --label-add")
+	s.must("node update w1 --label b=2").expect(t, command.ExitOK, "dropped a; use --label-add")
 	if spec := s.nodeNow("w1").Spec; spec.Availability != api.NodeSpec_DRAIN || spec.DesiredRole != api.NodeRole_MANAGER {
 		t.Errorf("got %v, want a drained manager", spec)
 	}
-	s.ctl("node", "update", "w1", "--availability", "off").expect(t, ExitError, "choose active, drain or pause")
+	s.ctl("node", "update", "w1", "--availability", "off").expect(t, command.ExitError, "choose active, drain or pause")
 }

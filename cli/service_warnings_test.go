@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/cli/command"
 )
 
 // harmlessPreviews has no warning about any update.
@@ -34,7 +35,7 @@ func TestUpdateSaysThatItsPreviewFailed(t *testing.T) {
 
 		skep.RegisterPreviewsServer(s.conn, failingPreviews{})
 		s.must("service update db --detach --env-add MANAGER=failing").
-			expect(t, ExitOK, "Warning: service db: could not check", "the simulation did not settle")
-		s.ctl("service", "inspect", "db").expect(t, ExitOK, "MANAGER=failing")
+			expect(t, command.ExitOK, "Warning: service db: could not check", "the simulation did not settle")
+		s.ctl("service", "inspect", "db").expect(t, command.ExitOK, "MANAGER=failing")
 	})
 }

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"skep/cli/command"
+	"skep/cli/output"
 )
 
 func TestLogsExplainsDockersTailFlag(t *testing.T) {
@@ -16,10 +19,10 @@ func TestLogsExplainsDockersTailFlag(t *testing.T) {
 			"service logs -n 5 app_web", "service logs app_web -n5", "service logs -n=5 app_web",
 			"service logs -fn 5 app_web", "task logs -n all app_web.1", "stack logs -n 5 app",
 		} {
-			s.ctl(strings.Fields(line)...).expect(s.t, ExitError, "use --tail N")
+			s.ctl(strings.Fields(line)...).expect(s.t, command.ExitError, "use --tail N")
 		}
-		s.ctl("service", "create", "5", "--image", "web").expect(s.t, ExitOK)
-		s.ctl("service", "logs", "-n", "5", "app_web").expect(s.t, ExitOK)
+		s.ctl("service", "create", "5", "--image", "web").expect(s.t, command.ExitOK)
+		s.ctl("service", "logs", "-n", "5", "app_web").expect(s.t, command.ExitOK)
 	})
 }
 
@@ -42,8 +45,8 @@ func TestDockerSocketIsRecognized(t *testing.T) {
 		var serving sync.WaitGroup
 		serving.Go(func() { _ = engine.Serve(listener) })
 		var errs strings.Builder
-		code := Main(t.Context(), []string{"--socket", socket, "service", "ls"}, Streams{Out: &errs, Err: &errs})
-		if code == ExitOK || !strings.Contains(errs.String(), socket+" is a Docker socket") {
+		code := Main(t.Context(), []string{"--socket", socket, "service", "ls"}, output.Streams{Out: &errs, Err: &errs})
+		if code == command.ExitOK || !strings.Contains(errs.String(), socket+" is a Docker socket") {
 			t.Errorf("%s: exit status %d: %s", name, code, &errs)
 		}
 		_ = engine.Close()

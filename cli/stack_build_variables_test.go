@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/cli/command"
 )
 
 // withoutDeployList never answers a request for a stack's deploys.
@@ -28,10 +29,10 @@ func TestUnsetBuildVariableNeedsTheRecordOfTheLastBuild(t *testing.T) {
 			return ctlOver(s.t.Context(), conn, "stack", "plan", "app", "--compose", "--resolve-image", "never", "-c", s.dir+"/stack.yml")
 		}
 		conn := s.Machine(s.via).Socket()
-		plan(withoutDeployList{conn}, "$UNSET_URL").expect(s.t, ExitUnavailable, "no answer within")
+		plan(withoutDeployList{conn}, "$UNSET_URL").expect(s.t, command.ExitUnavailable, "no answer within")
 
 		const passed = "no node can run a built image" // the next step, since this swarm has no engine
-		plan(withoutDeployList{conn}, "written").expect(s.t, ExitError, passed)
-		plan(withoutDeploys{conn}, "$UNSET_URL").expect(s.t, ExitError, passed)
+		plan(withoutDeployList{conn}, "written").expect(s.t, command.ExitError, passed)
+		plan(withoutDeploys{conn}, "$UNSET_URL").expect(s.t, command.ExitError, passed)
 	})
 }

@@ -7,14 +7,16 @@ import (
 	"strings"
 	"testing"
 
+	"skep/cli/command"
+	"skep/cli/output"
 	"skep/model/template"
 )
 
 // offline runs swarmctl with a connection that it must not use.
-func offline(t *testing.T, conn *connection, args ...string) result {
+func offline(t *testing.T, conn *command.Connection, args ...string) result {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code := newApp(Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, conn).run(t.Context(), args)
+	code := run(t.Context(), command.NewApp(output.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, conn), args)
 	return result{code, out.String(), errs.String()}
 }
 
@@ -37,31 +39,31 @@ volumes: {data: }
 		run := func(verb string) result {
 			return s.ctl("stack", verb, "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"))
 		}
-		run("plan").expect(t, ExitChanges, "+ image: db:7", "port-forward app_db 5432:5432", "replicated-job")
+		run("plan").expect(t, command.ExitChanges, "+ image: db:7", "port-forward app_db 5432:5432", "replicated-job")
 		if _, err := os.Stat(filepath.Join(s.dir, "uploads")); err == nil {
 			t.Error("plan created a folder")
 		}
-		run("deploy").expect(t, ExitOK, "Stack app has converged")
+		run("deploy").expect(t, command.ExitOK, "Stack app has converged")
 		if info, err := os.Stat(filepath.Join(s.dir, "uploads")); err != nil || !info.IsDir() {
 			t.Errorf("deploy did not create the folder: %v", err)
 		}
-		run("plan").expect(t, ExitOK, "No changes")
+		run("plan").expect(t, command.ExitOK, "No changes")
 
 		s.write("site.conf", "two")
-		run("deploy").expect(t, ExitOK, ".v2", "Updated service app_web")
+		run("deploy").expect(t, command.ExitOK, ".v2", "Updated service app_web")
 		s.expectTaskCount("app_migrate", 2)
 		s.expectTaskCount("app_web", 2)
 		for _, task := range s.tasks("app_web") {
-			s.ctl("node", "inspect", task.NodeId).expect(t, ExitOK, s.via)
+			s.ctl("node", "inspect", task.NodeId).expect(t, command.ExitOK, s.via)
 			c, err := template.New(task, template.Node{}).Container(task.Spec.GetContainer())
 			if err != nil || c.Env[0] != "FORMAT={{.Message}}" {
 				t.Errorf("the container gets %q, %v", c.GetEnv(), err)
 			}
 		}
 
-		remote := &connection{grpc: s.Machine(s.via).Socket(), remote: true}
+		remote := &command.Connection{GRPC: s.Machine(s.via).Socket(), Remote: true}
 		offline(s.t, remote, "stack", "plan", "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml")).
-			expect(t, ExitOK, "No changes", "as it was first deployed on a manager")
+			expect(t, command.ExitOK, "No changes", "as it was first deployed on a manager")
 	})
 }
 
@@ -69,13 +71,13 @@ func TestDeployInTheOtherModeWarns(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		const file = "services: {web: {image: web, restart: always}}"
 		s.deploy(file).lacks(t, "last deployed")
-		s.deploy(file, "--compose").expect(t, ExitOK, "app_web: last deployed without --compose")
+		s.deploy(file, "--compose").expect(t, command.ExitOK, "app_web: last deployed without --compose")
 		s.deploy(file, "--compose").lacks(t, "last deployed")
-		s.stack("plan").expect(t, ExitChanges, "! last deployed with --compose")
+		s.stack("plan").expect(t, command.ExitChanges, "! last deployed with --compose")
 		r := s.ctl("stack", "rollback", "--yes", "app")
-		r.expect(t, ExitOK)
+		r.expect(t, command.ExitOK)
 		r.lacks(t, "last deployed")
-		s.stack("plan").expect(t, ExitOK, "No changes")
+		s.stack("plan").expect(t, command.ExitOK, "No changes")
 		s.expectTaskCount("app_web", 1)
 	})
 }
@@ -86,17 +88,17 @@ func TestStackFileAddsNoExposure(t *testing.T) {
 		up := "swarmctl up -p app -f " + filepath.Join(s.dir, "stack.yml")
 		for file, edit := range map[string]string{bound: "remove the address from the port", isolated: "remove network_mode"} {
 			s.write("stack.yml", file)
-			s.stack("plan").expect(t, ExitError, edit, up)
-			s.stack("deploy").expect(t, ExitError, edit, up)
+			s.stack("plan").expect(t, command.ExitError, edit, up)
+			s.stack("deploy").expect(t, command.ExitError, edit, up)
 		}
 		s.ctl("service", "ls").lacks(t, "app_")
 
 		// What is open already, as after 'docker stack deploy', stays deployable.
 		s.deploy(`services: {db: {image: db, ports: ["5432:5432"]}, job: {image: job}}`)
-		s.deploy(strings.Replace(bound, "image: db", "image: 'db:2'", 1)).expect(t, ExitOK, "ISOLATION IS LOST: port 5432")
+		s.deploy(strings.Replace(bound, "image: db", "image: 'db:2'", 1)).expect(t, command.ExitOK, "ISOLATION IS LOST: port 5432")
 		s.deploy(isolated)
 		s.write("stack.yml", strings.Replace(bound, "5432:5432", "6000:5432", 1))
-		s.stack("deploy").expect(t, ExitError, "port 6000 opens on all addresses")
+		s.stack("deploy").expect(t, command.ExitError, "port 6000 opens on all addresses")
 	})
 }
 
@@ -107,17 +109,17 @@ func TestStackConfigNeedsNoSwarm(t *testing.T) {
 	s.write("stack.yml", `{services: {db: {image: db, volumes: ["$DATA:/data"], secrets: [key]}}, secrets: {key: {environment: KEY}}}`)
 	config := func(flags ...string) result {
 		args := []string{"stack", "config", "--socket", filepath.Join(s.dir, "none"), "-c", filepath.Join(s.dir, "stack.yml")}
-		return offline(t, &connection{}, append(args, flags...)...)
+		return offline(t, &command.Connection{}, append(args, flags...)...)
 	}
-	config().expect(t, ExitError, "Warning: ", "KEY is set only in .env", "(also DATA)", "empty section between colons", "$DATA, which is not set")
+	config().expect(t, command.ExitError, "Warning: ", "KEY is set only in .env", "(also DATA)", "empty section between colons", "$DATA, which is not set")
 	r := config("--env-file", filepath.Join(s.dir, ".env"))
-	r.expect(t, ExitOK, "source: "+s.dir+"/data")
+	r.expect(t, command.ExitOK, "source: "+s.dir+"/data")
 	r.lacks(t, "hidden")
-	config("--compose", "-o", "json", "shop").expect(t, ExitOK, `"name": "shop"`, `"skep.stack.compose": "true"`)
-	config("--ignore-unsupported").expect(t, ExitError, "needs --compose")
+	config("--compose", "-o", "json", "shop").expect(t, command.ExitOK, `"name": "shop"`, `"skep.stack.compose": "true"`)
+	config("--ignore-unsupported").expect(t, command.ExitError, "needs --compose")
 
 	s.write("stack.yml", `services: {vpn: {image: vpn, devices: [/dev/net/tun]}, app: {image: app, network_mode: "service:vpn"}}`)
-	config("--compose", "shop").expect(t, ExitOK, "network_mode: service:vpn", "source: /dev/net/tun")
+	config("--compose", "shop").expect(t, command.ExitOK, "network_mode: service:vpn", "source: /dev/net/tun")
 }
 
 func TestRollbackAcrossModes(t *testing.T) {
@@ -133,17 +135,17 @@ volumes: {data: }
 `
 		s.deploy(strings.NewReplacer("127.0.0.1:", "", ", network_mode: none", "").Replace(file))
 		s.deploy(file)
-		s.stack("deploy", "--compose").expect(t, ExitError, "app_migrate", "mode", "Nothing was changed")
-		s.ctl("service", "rm", "app_migrate").expect(t, ExitOK)
+		s.stack("deploy", "--compose").expect(t, command.ExitError, "app_migrate", "mode", "Nothing was changed")
+		s.ctl("service", "rm", "app_migrate").expect(t, command.ExitOK)
 		s.deploy(file, "--compose")
 		project := s.stackState("app")
 
 		s.ctl("stack", "rollback", "--yes", "app").
-			expect(t, ExitOK, "from before --compose, in which a loopback port is open", "it runs only once")
-		s.ctl("service", "inspect", "app_db").expect(t, ExitOK, "5432")
+			expect(t, command.ExitOK, "from before --compose, in which a loopback port is open", "it runs only once")
+		s.ctl("service", "inspect", "app_db").expect(t, command.ExitOK, "5432")
 		s.write("site.conf", "two")
 		r := s.ctl("stack", "rollback", "--yes", "app")
-		r.expect(t, ExitOK, "back at revision 2")
+		r.expect(t, command.ExitOK, "back at revision 2")
 		r.lacks(t, "--compose")
 		if got := s.stackState("app"); got != project {
 			t.Errorf("got:\n%s\nwant:\n%s", got, project)
@@ -157,8 +159,8 @@ func TestProjectIsRefusedIfItsNetworkCannotBecomeInternal(t *testing.T) {
 		const file = "services: {db: {image: db}}\n"
 		s.deploy(file, "--compose")
 		s.write("stack.yml", file+"networks: {default: {internal: true}}")
-		s.stack("deploy", "--compose").expect(t, ExitError, "stack.yml:2", "it exists without internal: true")
-		s.stack("plan").expect(t, ExitChanges, "the change to internal is ignored")
+		s.stack("deploy", "--compose").expect(t, command.ExitError, "stack.yml:2", "it exists without internal: true")
+		s.stack("plan").expect(t, command.ExitChanges, "the change to internal is ignored")
 	})
 }
 
@@ -168,8 +170,8 @@ func TestProjectIsRefusedIfAnEngineIgnoresItsSecurityOptions(t *testing.T) {
 		s.Workers(1)
 		const file = "services: {web: {image: web, security_opt: [no-new-privileges]}}"
 		s.write("stack.yml", file)
-		s.stack("deploy", "--compose").expect(t, ExitError, "security_opt: has no effect on w1", "--ignore-unsupported")
+		s.stack("deploy", "--compose").expect(t, command.ExitError, "security_opt: has no effect on w1", "--ignore-unsupported")
 		s.expectNames("service")
-		s.deploy(file, "--compose", "--ignore-unsupported").expect(t, ExitOK, "security_opt: has no effect on w1")
+		s.deploy(file, "--compose", "--ignore-unsupported").expect(t, command.ExitOK, "security_opt: has no effect on w1")
 	})
 }

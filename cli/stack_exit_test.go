@@ -1,6 +1,10 @@
 package cli
 
-import "testing"
+import (
+	"testing"
+
+	"skep/cli/command"
+)
 
 func TestDeployOfAServiceThatExitsCleanly(t *testing.T) {
 	t.Parallel()
@@ -13,10 +17,10 @@ func TestDeployOfAServiceThatExitsCleanly(t *testing.T) {
 		status          int
 		want            string
 	}{
-		"nothing declared":    {"", "service_started", ExitOK, exited},
-		"health check":        {"healthcheck: {test: [CMD, check]},", "service_started", ExitFailed, givenUp},
-		"awaited as healthy":  {"", "service_healthy", ExitFailed, givenUp},
-		"awaited to complete": {"healthcheck: {test: [CMD, check]},", "service_completed_successfully", ExitOK, "has converged"},
+		"nothing declared":    {"", "service_started", command.ExitOK, exited},
+		"health check":        {"healthcheck: {test: [CMD, check]},", "service_started", command.ExitFailed, givenUp},
+		"awaited as healthy":  {"", "service_healthy", command.ExitFailed, givenUp},
+		"awaited to complete": {"healthcheck: {test: [CMD, check]},", "service_completed_successfully", command.ExitOK, "has converged"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {

@@ -17,6 +17,8 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
+	"skep/cli/command"
+	"skep/cli/output"
 	"skep/internal/testing/testcluster"
 )
 
@@ -88,8 +90,8 @@ func (s *stackSwarm) write(name, content string) {
 
 func (s *stackSwarm) ctl(args ...string) result {
 	var out, errs bytes.Buffer
-	a := newApp(Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, &connection{grpc: s.Machine(s.via).Socket()})
-	code := a.run(s.t.Context(), args)
+	a := command.NewApp(output.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, &command.Connection{GRPC: s.Machine(s.via).Socket()})
+	code := run(s.t.Context(), a, args)
 	return result{code, out.String(), errs.String()}
 }
 
@@ -107,7 +109,7 @@ func (s *stackSwarm) deploy(content string, flags ...string) result {
 	s.t.Helper()
 	s.write("stack.yml", content)
 	r := s.stack("deploy", flags...)
-	if r.status != ExitOK {
+	if r.status != command.ExitOK {
 		s.t.Fatalf("deploy exited with %d:\n%s%s\n%s", r.status, r.out, r.errs, content)
 	}
 	return r
@@ -116,7 +118,7 @@ func (s *stackSwarm) deploy(content string, flags ...string) result {
 func (s *stackSwarm) plan(flags ...string) *skep.StackPlan {
 	s.t.Helper()
 	r, plan := s.stack("plan", append(flags, "-o", "json")...), &skep.StackPlan{}
-	if err := protojson.Unmarshal([]byte(r.out), plan); err != nil || (r.status == ExitChanges) != plan.GetChanged() {
+	if err := protojson.Unmarshal([]byte(r.out), plan); err != nil || (r.status == command.ExitChanges) != plan.GetChanged() {
 		s.t.Fatalf("plan exited with %d: %v\n%s%s", r.status, err, r.out, r.errs)
 	}
 	return plan

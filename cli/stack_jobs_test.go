@@ -9,6 +9,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 const migratedStack = `
@@ -35,28 +36,28 @@ func (s *stackSwarm) expectRuns(want uint64) {
 func TestDeployRunsAwaitedJobsAgain(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", fmt.Sprintf(migratedStack, "one", "web:1", "other:1"))
-		s.stack("plan", "--compose").expect(t, ExitChanges, "# the job runs\n")
-		s.stack("deploy", "--compose").expect(t, ExitOK)
-		s.stack("plan", "--compose").expect(t, ExitOK, "= service app_migrate\n    # the job does not run again\n")
+		s.stack("plan", "--compose").expect(t, command.ExitChanges, "# the job runs\n")
+		s.stack("deploy", "--compose").expect(t, command.ExitOK)
+		s.stack("plan", "--compose").expect(t, command.ExitOK, "= service app_migrate\n    # the job does not run again\n")
 		s.deploy(fmt.Sprintf(migratedStack, "one", "web:1", "other:2"), "--compose")
 		s.expectRuns(1)
 
 		s.write("stack.yml", fmt.Sprintf(migratedStack, "one", "web:2", "other:2"))
-		s.stack("plan", "--compose").expect(t, ExitChanges, "~ service app_migrate: starts 1 task",
+		s.stack("plan", "--compose").expect(t, command.ExitChanges, "~ service app_migrate: starts 1 task",
 			"# the job runs again, because app_seed awaits it", "# the job runs again, because app_web awaits it")
-		s.stack("deploy", "--compose").expect(t, ExitOK)
+		s.stack("deploy", "--compose").expect(t, command.ExitOK)
 		s.expectRuns(2)
-		s.ctl("stack", "rollback", "--yes", "app").expect(t, ExitOK)
+		s.ctl("stack", "rollback", "--yes", "app").expect(t, command.ExitOK)
 		s.expectRuns(2)
 
 		s.write("stack.yml", fmt.Sprintf(migratedStack, "one", "crash", "other:2"))
-		s.stack("deploy", "--compose", "--atomic").expect(t, ExitFailed, "was rolled back")
+		s.stack("deploy", "--compose", "--atomic").expect(t, command.ExitFailed, "was rolled back")
 		s.expectRuns(3)
 
 		s.deploy(fmt.Sprintf(migratedStack, "two", "web:1", "other:2"), "--compose", "--accept-loss", "app_one").
-			expect(t, ExitOK, "because volume app_two is new")
+			expect(t, command.ExitOK, "because volume app_two is new")
 		s.expectRuns(4)
-		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
+		s.stack("plan", "--compose").expect(t, command.ExitOK, "No changes")
 	})
 }
 
@@ -65,9 +66,9 @@ func TestDeployResumesAnOwedRun(t *testing.T) {
 		s.deploy(fmt.Sprintf(migratedStack, "one", "web", "other"), "--compose")
 		file := fmt.Sprintf(migratedStack, "two", "web", "other")
 		s.write("stack.yml", strings.Replace(file, "image: db", "image: missing", 1))
-		s.stack("deploy", "--compose", "--accept-loss", "app_one").expect(t, ExitFailed)
+		s.stack("deploy", "--compose", "--accept-loss", "app_one").expect(t, command.ExitFailed)
 		s.expectRuns(1)
-		s.deploy(file, "--compose").expect(t, ExitOK, "the last deploy ended before it had run")
+		s.deploy(file, "--compose").expect(t, command.ExitOK, "the last deploy ended before it had run")
 		s.expectRuns(2)
 	})
 }
@@ -99,13 +100,13 @@ func TestUndoEndsTheRetriesOfAJob(t *testing.T) {
 				s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:1"), "--compose")
 				failing.Store(true)
 				s.write("stack.yml", fmt.Sprintf(retriedMigration, image, "web:2"))
-				s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(s.t, ExitFailed, "timed out", "was rolled back")
+				s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(s.t, command.ExitFailed, "timed out", "was rolled back")
 				s.Wait(5 * time.Minute)
 				s.expectTaskCount("app_migrate", 2)
-				s.ctl("stack", "ps", "--all", "app").expect(s.t, ExitOK, "Failed")
+				s.ctl("stack", "ps", "--all", "app").expect(s.t, command.ExitOK, "Failed")
 				s.ctl("stack", "history", "app").lacks(s.t, "Drift")
 				s.write("stack.yml", fmt.Sprintf(retriedMigration, "once:1", "web:1"))
-				s.stack("plan", "--compose").expect(s.t, ExitOK, "No changes")
+				s.stack("plan", "--compose").expect(s.t, command.ExitOK, "No changes")
 
 				failing.Store(false)
 				s.deploy(fmt.Sprintf(retriedMigration, "once:3", "web:2"), "--compose")
@@ -120,7 +121,7 @@ func TestUndoSparesAJobThatIsNotHealthyYet(t *testing.T) {
 		s.deploy(fmt.Sprintf(retriedMigration, "once", "web:1"), "--compose")
 		s.Machine(s.via).Script = func(*api.Task) fake.Script { return fake.Script{Starting: time.Minute, Run: time.Second} }
 		s.write("stack.yml", fmt.Sprintf(retriedMigration, "once", "web:2"))
-		s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(t, ExitFailed, "was rolled back")
+		s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(t, command.ExitFailed, "was rolled back")
 		s.Wait(5 * time.Minute)
 		tasks := s.tasks("app_migrate")
 		if last := tasks[len(tasks)-1]; last.GetJobIteration().GetIndex() != 1 || last.Status.State != api.TaskState_COMPLETE {
@@ -140,9 +141,9 @@ func TestTimeoutDoesNotStopAMigrationThatTheDeployAdded(t *testing.T) {
 		}
 		s.write("stack.yml", fmt.Sprintf(retriedMigration, "once", "web:2"))
 		result := s.stack("deploy", "--compose", "--atomic", "--timeout", "20s")
-		result.expect(t, ExitFailed, "Still at work on data: app_migrate")
+		result.expect(t, command.ExitFailed, "Still at work on data: app_migrate")
 
-		s.stack("deploy", "--compose", "--atomic").expect(t, ExitOK)
+		s.stack("deploy", "--compose", "--atomic").expect(t, command.ExitOK)
 		if tasks := s.tasks("app_migrate"); tasks[0].Status.State != api.TaskState_COMPLETE {
 			t.Errorf("the first run has not finished: %v", tasks[0])
 		}
@@ -155,11 +156,11 @@ func TestTaskOfAnUndoneDeployDoesNotStandForANewRun(t *testing.T) {
 		s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:1"), "--compose")
 		failing.Store(true)
 		s.write("stack.yml", fmt.Sprintf(retriedMigration, "once:2", "web:2"))
-		s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(s.t, ExitFailed, "timed out", "was rolled back")
+		s.stack("deploy", "--compose", "--atomic", "--timeout", "20s").expect(s.t, command.ExitFailed, "timed out", "was rolled back")
 
 		failing.Store(false)
 		began := time.Now()
-		s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:3"), "--compose").expect(s.t, ExitOK, "the job runs again")
+		s.deploy(fmt.Sprintf(retriedMigration, "once:1", "web:3"), "--compose").expect(s.t, command.ExitOK, "the job runs again")
 		tasks := s.tasks("app_migrate")
 		if last := tasks[len(tasks)-1]; last.Meta.CreatedAt.AsTime().Before(began) || last.Status.State != api.TaskState_COMPLETE {
 			s.t.Errorf("the job has not run again: %v", last)
@@ -170,11 +171,11 @@ func TestTaskOfAnUndoneDeployDoesNotStandForANewRun(t *testing.T) {
 func TestStackFileWarnsOfASkippedJob(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy(fmt.Sprintf(migratedStack, "one", "web:1", "other"))
-		s.deploy(fmt.Sprintf(migratedStack, "one", "web:2", "other")).expect(t, ExitOK,
+		s.deploy(fmt.Sprintf(migratedStack, "one", "web:2", "other")).expect(t, command.ExitOK,
 			"Warning: service app_seed: the job does not run again, although app_web awaits it", "'swarmctl job run app_seed'")
 		s.expectRuns(1)
-		s.ctl("job", "run", "app_migrate").expect(t, ExitOK)
-		s.ctl("job", "run", "app_seed").expect(t, ExitOK)
+		s.ctl("job", "run", "app_migrate").expect(t, command.ExitOK)
+		s.ctl("job", "run", "app_seed").expect(t, command.ExitOK)
 		s.expectRuns(2)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
+	"skep/cli/command"
 	"skep/internal/access/rights"
 	"skep/internal/state"
 	"skep/internal/testing/memnet"
@@ -60,14 +61,14 @@ func (s *stackSwarm) expectNoResources(kinds ...string) {
 
 func TestLeaderFinishesAnInterruptedDeploy(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.ctl("stack", "wait", "app").expect(s.t, ExitNotFound, "no record")
+		s.ctl("stack", "wait", "app").expect(s.t, command.ExitNotFound, "no record")
 		interrupt, wait := s.start("stack.yml", fmt.Sprintf(orderedStack, 1, "web:1"))
 		interrupt()
-		wait().expect(s.t, ExitInterrupted, "'swarmctl stack wait app'", "'swarmctl stack cancel app'")
+		wait().expect(s.t, command.ExitInterrupted, "'swarmctl stack wait app'", "'swarmctl stack cancel app'")
 		s.expectHistory("1 Deploy: Unfinished")
-		s.ctl("stack", "wait", "app", "--timeout", "1s").expect(s.t, ExitTimeout, "app_web waits for app_db")
-		s.ctl("stack", "wait", "app").expect(s.t, ExitOK, "Created service app_web", "Stack app has converged")
-		s.ctl("stack", "cancel", "app").expect(s.t, ExitNotFound, "already ended")
+		s.ctl("stack", "wait", "app", "--timeout", "1s").expect(s.t, command.ExitTimeout, "app_web waits for app_db")
+		s.ctl("stack", "wait", "app").expect(s.t, command.ExitOK, "Created service app_web", "Stack app has converged")
+		s.ctl("stack", "cancel", "app").expect(s.t, command.ExitNotFound, "already ended")
 
 		interrupt, wait = s.start("stack.yml", fmt.Sprintf(orderedStack, 2, "crash"), "--atomic")
 		interrupt()
@@ -75,9 +76,9 @@ func TestLeaderFinishesAnInterruptedDeploy(t *testing.T) {
 		s.Wait(3 * time.Minute)
 		s.expectImages("db=slow:1", "web=web:1")
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded")
-		s.ctl("stack", "wait", "app").expect(s.t, ExitFailed, "app_web failed", "| line 32", "was rolled back to revision 1")
+		s.ctl("stack", "wait", "app").expect(s.t, command.ExitFailed, "app_web failed", "| line 32", "was rolled back to revision 1")
 		s.expectNoResources(state.DeployFilesKind, state.DeployReturnKind)
-		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "rm", "app").expect(s.t, command.ExitOK)
 		s.expectNoResources(state.DeployKind)
 	})
 }
@@ -95,13 +96,13 @@ func TestInterruptLeavesAWholeDeployOrNone(t *testing.T) {
 			deploy := ctlOver(ctx, s.Machine(s.via).Socket(), "stack", "deploy", "--detach", "--resolve-image", "never", "-c", s.dir+"/stack.yml", name)
 			ended = ctx.Err() == nil
 			if ended {
-				deploy.expect(s.t, ExitOK)
+				deploy.expect(s.t, command.ExitOK)
 			}
 			atOnce := s.ctl("stack", "wait", name)
 			s.Wait(time.Second)
-			want := ExitNotFound
+			want := command.ExitNotFound
 			if strings.Contains(s.ctl("stack", "history", name).out, "Deploy") {
-				want = ExitOK
+				want = command.ExitOK
 			}
 			atOnce.expect(s.t, want)
 			s.ctl("stack", "wait", name).expect(s.t, want)
@@ -112,11 +113,11 @@ func TestInterruptLeavesAWholeDeployOrNone(t *testing.T) {
 func TestDetachedAtomicDeploySurvivesItsLeader(t *testing.T) {
 	runStackSwarm(t, 3, 0, func(s *stackSwarm) {
 		s.deploy(fmt.Sprintf(orderedStack, 1, "web:1"))
-		s.deploy(fmt.Sprintf(orderedStack, 2, "crash"), "--atomic", "--detach").expect(s.t, ExitOK, "swarmctl stack wait app")
+		s.deploy(fmt.Sprintf(orderedStack, 2, "crash"), "--atomic", "--detach").expect(s.t, command.ExitOK, "swarmctl stack wait app")
 		s.Wait(5 * time.Second)
 		s.Machine("m1").Kill()
 		s.AwaitAnotherLeader("m1", time.Minute)
-		s.ctl("stack", "wait", "app").expect(s.t, ExitFailed, "was rolled back to revision 1")
+		s.ctl("stack", "wait", "app").expect(s.t, command.ExitFailed, "was rolled back to revision 1")
 		s.expectImages("db=slow:1", "web=web:1")
 		s.deploy(fmt.Sprintf(orderedStack, 1, "web:2")).lacks(s.t, "itself") // although a manager is down
 	})
@@ -126,19 +127,19 @@ func TestCancelUndoesOnlyAnAtomicDeploy(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy(fmt.Sprintf(orderedStack, 1, "web:1"))
 		_, wait := s.start("stack.yml", fmt.Sprintf(orderedStack, 2, "web:2"), "--atomic")
-		s.ctl("stack", "cancel", "app").expect(s.t, ExitOK, "was rolled back to revision 1")
-		wait().expect(s.t, ExitFailed, "has cancelled it", "was rolled back to revision 1")
+		s.ctl("stack", "cancel", "app").expect(s.t, command.ExitOK, "was rolled back to revision 1")
+		wait().expect(s.t, command.ExitFailed, "has cancelled it", "was rolled back to revision 1")
 		s.expectImages("db=slow:1", "web=web:1")
 
 		_, wait = s.start("stack.yml", fmt.Sprintf(orderedStack, 2, "web:2"))
-		s.ctl("stack", "cancel", "app").expect(s.t, ExitOK, "Stopped the deploy", "Not deployed yet: app_web")
-		wait().expect(s.t, ExitFailed, "has cancelled it")
+		s.ctl("stack", "cancel", "app").expect(s.t, command.ExitOK, "Stopped the deploy", "Not deployed yet: app_web")
+		wait().expect(s.t, command.ExitFailed, "has cancelled it")
 		s.Wait(time.Minute)
 		s.expectImages("db=slow:2", "web=web:1")
 
 		_, wait = s.start("stack.yml", fmt.Sprintf(orderedStack, 3, "web:3"), "--atomic")
-		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
-		wait().expect(s.t, ExitFailed, "has removed the stack")
+		s.ctl("stack", "rm", "app").expect(s.t, command.ExitOK)
+		wait().expect(s.t, command.ExitFailed, "has removed the stack")
 		s.Wait(time.Minute)
 		s.expectNames("service")
 	})
@@ -149,16 +150,16 @@ func TestSecondDeployAttachesRunsBesideOrSupersedes(t *testing.T) {
 		_, first := s.start("stack.yml", fmt.Sprintf(orderedStack, 1, "web:1"))
 		_, same := s.start("stack.yml", fmt.Sprintf(orderedStack, 1, "web:1"))
 		_, beside := s.start("other.yml", "services: {other: {image: slow}}")
-		s.ctl("stack", "cancel", "app").expect(s.t, ExitError, "--revision 1 app", "--revision 2 app")
-		first().expect(s.t, ExitOK)
-		same().expect(s.t, ExitOK, "Attaching", "Deploying revision 1")
-		beside().expect(s.t, ExitOK, "Deploying revision 2")
+		s.ctl("stack", "cancel", "app").expect(s.t, command.ExitError, "--revision 1 app", "--revision 2 app")
+		first().expect(s.t, command.ExitOK)
+		same().expect(s.t, command.ExitOK, "Attaching", "Deploying revision 1")
+		beside().expect(s.t, command.ExitOK, "Deploying revision 2")
 		s.ctl("stack", "history", "app").lacks(s.t, "Drift") // revision 2 was recorded before app_web existed
 
 		_, older := s.start("stack.yml", fmt.Sprintf(orderedStack, 2, "web:2")+"  added: {image: web}\n")
 		_, newer := s.start("newer.yml", fmt.Sprintf(orderedStack, 2, "crash"), "--atomic")
-		older().expect(s.t, ExitConflict, "revision 4 has taken over")
-		newer().expect(s.t, ExitFailed, "was rolled back to revision 2")
+		older().expect(s.t, command.ExitConflict, "revision 4 has taken over")
+		newer().expect(s.t, command.ExitFailed, "was rolled back to revision 2")
 		s.expectImages("db=slow:1", "web=web:1")
 		s.expectNames("service", "app_db", "app_other", "app_web")
 	})
@@ -166,7 +167,7 @@ func TestSecondDeployAttachesRunsBesideOrSupersedes(t *testing.T) {
 
 func TestDeployDoesNotAttachToOneThatLeavesAChangeOut(t *testing.T) {
 	t.Parallel()
-	for name, command := range map[string]string{
+	for name, commandLine := range map[string]string{
 		"written":   "service scale -d app_db=0",
 		"unchanged": "service scale -d app_web=0",
 		"to prune":  "service create -d app_new --image web --label com.docker.stack.namespace=app",
@@ -176,7 +177,7 @@ func TestDeployDoesNotAttachToOneThatLeavesAChangeOut(t *testing.T) {
 				const file = "services: {db: {image: 'slow:%d'}, web: {image: 'web:1'}}"
 				s.deploy(fmt.Sprintf(file, 1))
 				s.deploy(fmt.Sprintf(file, 2), "--detach", "--prune")
-				s.ctl(strings.Fields(command)...).expect(s.t, ExitOK)
+				s.ctl(strings.Fields(commandLine)...).expect(s.t, command.ExitOK)
 				s.deploy(fmt.Sprintf(file, 2), "--detach", "--prune").lacks(s.t, "Attaching")
 				if plan := s.plan("--prune"); plan.GetChanged() {
 					s.t.Errorf("the deploy succeeded and left %v", plan.Changes)
@@ -198,8 +199,8 @@ func TestTimeoutCoversTheWaitForAnUndo(t *testing.T) {
 		s.deploy(fmt.Sprintf(file, "db", 1))
 		s.deploy(fmt.Sprintf(file, "renamed", 2), "--atomic", "--detach", "--prune")
 		s.Wait(10 * time.Second)
-		s.ctl("stack", "cancel", "-d", "app").expect(s.t, ExitOK)
-		s.stack("deploy", "--timeout", "15s").expect(s.t, ExitTimeout, "waiting for the deploy of revision 3 to end; nothing was deployed")
+		s.ctl("stack", "cancel", "-d", "app").expect(s.t, command.ExitOK)
+		s.stack("deploy", "--timeout", "15s").expect(s.t, command.ExitTimeout, "waiting for the deploy of revision 3 to end; nothing was deployed")
 	})
 }
 
@@ -209,15 +210,15 @@ func TestNewerDeployDoesNotWaitForAnUndoToConverge(t *testing.T) {
 		s.deploy(fmt.Sprintf(file, 1, "web:1"))
 		_, failed := s.start("stack.yml", fmt.Sprintf(file, 2, "crash"), "--atomic")
 		s.write("fix.yml", "services: {web: {image: 'web:3'}}")
-		s.stackFrom("fix.yml", "deploy").expect(s.t, ExitOK)
-		failed().expect(s.t, ExitConflict, "app_web failed", "a newer deploy has taken over")
+		s.stackFrom("fix.yml", "deploy").expect(s.t, command.ExitOK)
+		failed().expect(s.t, command.ExitConflict, "app_web failed", "a newer deploy has taken over")
 		s.expectImages("db=slow:1", "web=web:3")
 	})
 }
 
 // deployUser creates the user "ci" of the deploy role, and returns its swarmctl.
 func (s *stackSwarm) deployUser(grants ...string) func(...string) result {
-	s.ctl(append([]string{"user", "create", "ci", "--role", "deploy", "--stack", "app", "--out", s.dir + "/ci"}, grants...)...).expect(s.t, ExitOK)
+	s.ctl(append([]string{"user", "create", "ci", "--role", "deploy", "--stack", "app", "--out", s.dir + "/ci"}, grants...)...).expect(s.t, command.ExitOK)
 	users, err := skep.NewUsersClient(s.Machine(s.via).Socket()).ListUsers(s.t.Context(), &skep.ListUsersRequest{})
 	if err != nil {
 		s.t.Fatal(err)
@@ -237,14 +238,14 @@ func TestWithdrawnRightsCancelADeploy(t *testing.T) {
 				s.deploy(withBind)
 				ci := s.deployUser()
 				s.write("stack.yml", fmt.Sprintf(orderedStack, 2, "web:2"))
-				ci("stack", "deploy", "app", "--atomic", "-d", "--resolve-image", "never", "-c", s.dir+"/stack.yml").expect(s.t, ExitOK)
+				ci("stack", "deploy", "app", "--atomic", "-d", "--resolve-image", "never", "-c", s.dir+"/stack.yml").expect(s.t, command.ExitOK)
 				s.Wait(5 * time.Second)
-				s.ctl(strings.Fields(withdraw)...).expect(s.t, ExitOK)
-				s.ctl("stack", "wait", "app").expect(s.t, ExitFailed, "user ci", "was rolled back to revision 1")
+				s.ctl(strings.Fields(withdraw)...).expect(s.t, command.ExitOK)
+				s.ctl("stack", "wait", "app").expect(s.t, command.ExitFailed, "user ci", "was rolled back to revision 1")
 				if s.expectImages("db=slow:1", "web=web:1"); len(s.container("app_db").Mounts) != 1 {
 					s.t.Error("the undo did not bring back the mount that the user could not have written")
 				}
-				s.ctl("audit").expect(s.t, ExitOK, " ci ", "app_db", " ci ", "app_db")
+				s.ctl("audit").expect(s.t, command.ExitOK, " ci ", "app_db", " ci ", "app_db")
 			})
 		})
 	}
@@ -281,16 +282,16 @@ func TestSwarmctlRunsADeployThatTheLeaderDoesNot(t *testing.T) {
 			s.write("stack.yml", content)
 			return ctl(append([]string{"stack", "deploy", "app", "--resolve-image", "never", "-c", s.dir + "/stack.yml"}, flags...)...)
 		}
-		deploy(fmt.Sprintf(orderedStack, 1, "web:1")+"  other: {image: web}\n").expect(s.t, ExitOK, "has converged", "runs the deploy itself")
+		deploy(fmt.Sprintf(orderedStack, 1, "web:1")+"  other: {image: web}\n").expect(s.t, command.ExitOK, "has converged", "runs the deploy itself")
 		deploy(fmt.Sprintf(orderedStack, 2, "crash")+"  added: {image: web}\n", "--atomic", "--detach").
-			expect(s.t, ExitFailed, "Removed service app_added", "waits despite --detach", "| line 32", "was rolled back to revision 1")
+			expect(s.t, command.ExitFailed, "Removed service app_added", "waits despite --detach", "| line 32", "was rolled back to revision 1")
 		s.expectImages("db=slow:1", "web=web:1")
 		s.expectNames("service", "app_db", "app_other", "app_web")
-		deploy(fmt.Sprintf(orderedStack, 3, "web:3"), "--detach", "--prune").expect(s.t, ExitOK, "Updated service app_web", "Removed service app_other")
+		deploy(fmt.Sprintf(orderedStack, 3, "web:3"), "--detach", "--prune").expect(s.t, command.ExitOK, "Updated service app_web", "Removed service app_other")
 		s.Wait(time.Minute)
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded", "4 Deploy: Succeeded")
-		ctl("stack", "wait", "app").expect(s.t, ExitError, errTooOld.Error())
-		ctl("stack", "rm", "app").expect(s.t, ExitOK)
+		ctl("stack", "wait", "app").expect(s.t, command.ExitError, command.ErrTooOld.Error())
+		ctl("stack", "rm", "app").expect(s.t, command.ExitOK)
 	})
 }
 
@@ -314,6 +315,6 @@ func TestWatchGivesUpOnASilentManager(t *testing.T) {
 		s.write("stack.yml", fmt.Sprintf(orderedStack, 1, "web:1"))
 		conn := &freezing{ClientConnInterface: s.Machine(s.via).Socket()}
 		ctlOver(s.t.Context(), conn, "stack", "deploy", "app", "--resolve-image", "never", "-c", s.dir+"/stack.yml", "--timeout", "45s").
-			expect(s.t, ExitOK, "has converged", "no answer within 10s")
+			expect(s.t, command.ExitOK, "has converged", "no answer within 10s")
 	})
 }

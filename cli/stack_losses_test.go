@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"skep/cli/command"
 )
 
 func TestDeployRefusesToLoseVariables(t *testing.T) {
@@ -13,22 +15,22 @@ func TestDeployRefusesToLoseVariables(t *testing.T) {
 		s.deploy(`services: {web: {image: web, environment: ["DB_PASSWORD=${DB_PASSWORD}", TOKEN, "LEVEL=${LEVEL:-}"]}}`, "--compose")
 		s.remove(".env")
 		const lost = "service app_web: it would lose the values of DB_PASSWORD, TOKEN, which are not set here"
-		s.stack("plan", "--compose").expect(t, ExitChanges, "! "+lost, "add --accept-loss DB_PASSWORD --accept-loss TOKEN\n")
-		s.stack("deploy", "--compose").expect(t, ExitError, lost, "Nothing was changed")
-		s.stack("deploy", "--compose", "--accept-loss", "TOKEN").expect(t, ExitError, "add --accept-loss DB_PASSWORD\n")
+		s.stack("plan", "--compose").expect(t, command.ExitChanges, "! "+lost, "add --accept-loss DB_PASSWORD --accept-loss TOKEN\n")
+		s.stack("deploy", "--compose").expect(t, command.ExitError, lost, "Nothing was changed")
+		s.stack("deploy", "--compose", "--accept-loss", "TOKEN").expect(t, command.ExitError, "add --accept-loss DB_PASSWORD\n")
 		s.expectTaskCount("app_web", 1)
 
 		s.write(".env", "DB_PASSWORD=\nTOKEN=\n")
 		s.stack("plan", "--compose").lacks(t, "lose", "Error")
 		s.remove(".env")
 		accepted := s.stack("deploy", "--compose", "--accept-loss", "TOKEN", "--accept-loss", "DB_PASSWORD")
-		accepted.expect(t, ExitOK, "Warning: service app_web: accepted loss: it would lose the values of DB_PASSWORD, TOKEN")
+		accepted.expect(t, command.ExitOK, "Warning: service app_web: accepted loss: it would lose the values of DB_PASSWORD, TOKEN")
 		accepted.lacks(t, "set them")
-		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
+		s.stack("plan", "--compose").expect(t, command.ExitOK, "No changes")
 
 		s.write(".env", "DB_PASSWORD=one\nTOKEN=two\n")
-		s.stack("deploy", "--compose").expect(t, ExitOK)
-		s.ctl("stack", "rollback", "--yes", "app").expect(t, ExitOK, "is back at")
+		s.stack("deploy", "--compose").expect(t, command.ExitOK)
+		s.ctl("stack", "rollback", "--yes", "app").expect(t, command.ExitOK, "is back at")
 	})
 }
 
@@ -85,7 +87,7 @@ func TestDeployOfANewOptionalVariable(t *testing.T) {
 		const file = `services: {web: {image: web, command: "sleep %s"}}`
 		s.deploy(fmt.Sprintf(file, "9"), "--compose")
 		s.write("stack.yml", fmt.Sprintf(file, "8 ${EXTRA}"))
-		s.stack("deploy", "--compose").expect(t, ExitError, "it may lose the value of EXTRA", "write ${EXTRA:-}")
+		s.stack("deploy", "--compose").expect(t, command.ExitError, "it may lose the value of EXTRA", "write ${EXTRA:-}")
 		s.deploy(fmt.Sprintf(file, "8 ${EXTRA:-}"), "--compose")
 	})
 }
@@ -95,7 +97,7 @@ func TestStackFileOnlyWarnsOfALoss(t *testing.T) {
 		s.write("vars", "TOKEN=two\n")
 		const file = `services: {web: {image: web, environment: [TOKEN]}}`
 		s.deploy(file, "--env-file", filepath.Join(s.dir, "vars"))
-		s.deploy(file).expect(t, ExitOK, "Warning: service app_web: it would lose the value of TOKEN", "with --env-file")
+		s.deploy(file).expect(t, command.ExitOK, "Warning: service app_web: it would lose the value of TOKEN", "with --env-file")
 	})
 }
 
@@ -108,10 +110,10 @@ func TestPlanWarnsOfOtherProjects(t *testing.T) {
 		planAsCopy := func() result {
 			return s.ctl("stack", "plan", "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"), "copy")
 		}
-		planAsCopy().expect(t, ExitChanges, "! its Traefik router shop has the same rule as the service app_shop")
+		planAsCopy().expect(t, command.ExitChanges, "! its Traefik router shop has the same rule as the service app_shop")
 		s.write("stack.yml", fmt.Sprintf(file, "wiki", fmt.Sprintf(labels, "wiki", "internal")))
 		planAsCopy().lacks(t, "same rule")
-		s.stack("plan", "--compose").expect(t, ExitChanges, "! these files look like another project", "app_shop")
+		s.stack("plan", "--compose").expect(t, command.ExitChanges, "! these files look like another project", "app_shop")
 		s.write("stack.yml", strings.Replace(shop, "image: db", "image: fork", 1))
 		s.stack("plan", "--compose").lacks(t, "another project", "same rule")
 	})
@@ -121,9 +123,9 @@ func TestPruneKeepsInactiveProfiles(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		const file = "services:\n  web: {image: web}\n  debug: {image: web, profiles: [debug]}\n"
 		s.deploy(file+"  old: {image: web}\n", "--compose", "--profile", "debug")
-		s.deploy(file, "--compose", "--prune").expect(t, ExitOK, "Removed service app_old", "app_debug: its profile is not selected")
+		s.deploy(file, "--compose", "--prune").expect(t, command.ExitOK, "Removed service app_old", "app_debug: its profile is not selected")
 		s.expectNames("service", "app_debug", "app_web")
-		s.stack("plan", "--compose", "--prune").expect(t, ExitOK, "No changes")
+		s.stack("plan", "--compose", "--prune").expect(t, command.ExitOK, "No changes")
 	})
 }
 
@@ -135,8 +137,8 @@ func TestTheEndOfAPasswordIsNotPrinted(t *testing.T) {
 		s.write(".env", "B=X9$TAIL2")
 		s.write("stack.yml", fmt.Sprintf(file, "$xTAIL1"))
 		r := s.stack("deploy", "--compose")
-		r.expect(t, ExitError, ".env:1: the text after a $", "a part of environment.A", "a part of environment.B")
+		r.expect(t, command.ExitError, ".env:1: the text after a $", "a part of environment.A", "a part of environment.B")
 		r.lacks(t, "TAIL")
-		s.stack("deploy", "--compose", "--accept-loss", "environment.A", "--accept-loss", "environment.B").expect(t, ExitOK)
+		s.stack("deploy", "--compose", "--accept-loss", "environment.A", "--accept-loss", "environment.B").expect(t, command.ExitOK)
 	})
 }

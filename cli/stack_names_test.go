@@ -9,6 +9,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 const upstreamStack = `
@@ -44,10 +45,10 @@ func TestPlainDependencyWaitsForTheName(t *testing.T) {
 				}
 				for version := range 2 {
 					s.deploy(fmt.Sprintf(upstreamStack, version, fmt.Sprint("front:", version), test.onFailure), "--compose").
-						expect(s.t, ExitOK, "waits up to a minute for the name of app_app")
+						expect(s.t, command.ExitOK, "waits up to a minute for the name of app_app")
 				}
 				s.write("stack.yml", fmt.Sprintf(upstreamStack, 2, "crash", test.onFailure))
-				s.stack("deploy", "--compose", "--atomic").expect(s.t, ExitFailed, "Stack app was rolled back to revision 2")
+				s.stack("deploy", "--compose", "--atomic").expect(s.t, command.ExitFailed, "Stack app was rolled back to revision 2")
 				s.expectImages("app=app:1", "front=front:1")
 				if startedAnyway := exits.Load() > 0; startedAnyway != (test.start > time.Minute) {
 					s.t.Errorf("front has exited %d times for lack of the name", exits.Load())

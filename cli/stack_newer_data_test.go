@@ -10,7 +10,7 @@ import (
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/sites/verdict"
+	"skep/cli/command"
 )
 
 // In these tests, the data of a stack is migrated. The scripts in test/engines add real backups.
@@ -45,21 +45,21 @@ func TestFailedUndoNamesTheWaysBackAndForward(t *testing.T) {
 			"may have migrated the data", "'swarmctl stack rollback --with-data --to 1 app'",
 			"'swarmctl stack rollback --to 2 app', and fix what made it fail",
 		}
-		s.everyday("up").expect(t, ExitFailed, append([]string{"failed too"}, advice...)...)
+		s.everyday("up").expect(t, command.ExitFailed, append([]string{"failed too"}, advice...)...)
 		s.Wait(time.Minute)
 		for _, r := range []result{s.everyday("status"), s.ctl("status")} {
-			r.expect(t, ExitOK, append([]string{"the data of stack app may have been migrated"}, advice...)...)
+			r.expect(t, command.ExitOK, append([]string{"the data of stack app may have been migrated"}, advice...)...)
 			r.lacks(t, "'swarmctl stack rollback app'")
 		}
 		health := s.ctl("cluster", "health")
-		health.expect(t, ExitFailed, "failed, and so did its rollback")
+		health.expect(t, command.ExitFailed, "failed, and so did its rollback")
 		health.lacks(t, "'swarmctl stack rollback app'", "--with-data") // there is no backup
 
 		// Further attempts with the older version end in the same way.
-		s.rollback().expect(t, ExitError, advice...)
-		s.rollback("--to", "1").expect(t, ExitFailed, advice...)
+		s.rollback().expect(t, command.ExitError, advice...)
+		s.rollback("--to", "1").expect(t, command.ExitFailed, advice...)
 		s.write("stack.yml", fmt.Sprintf(hubProject, "hub:1"))
-		s.everyday("up").expect(t, ExitFailed, advice...)
+		s.everyday("up").expect(t, command.ExitFailed, advice...)
 	})
 }
 
@@ -68,13 +68,13 @@ func TestRollbackToAnOlderImageWarnsOfTheData(t *testing.T) {
 		s.deployHub(hubProject)
 		s.deploy(fmt.Sprintf(hubProject, "hub:2"), "--compose")
 		r := s.ctl("stack", "rollback", "app")
-		r.expect(t, ExitError, "Warning: the older version of app_hub may refuse the data", "add --yes")
+		r.expect(t, command.ExitError, "Warning: the older version of app_hub may refuse the data", "add --yes")
 		r.lacks(t, "--with-data") // there is no backup
 
 		r = s.rollback()
-		r.expect(t, ExitFailed, "Revision 2 had a newer image of app_hub", "--with-data --to 1 app' returns the data to a backup, but cannot")
+		r.expect(t, command.ExitFailed, "Revision 2 had a newer image of app_hub", "--with-data --to 1 app' returns the data to a backup, but cannot")
 		r = s.paste(r.errs, "stack rollback --to", "--yes")
-		r.expect(t, ExitOK, "is back at revision 2")
+		r.expect(t, command.ExitOK, "is back at revision 2")
 		r.lacks(t, "may refuse the data")
 		s.everyday("status").lacks(t, "migrated")
 	})
@@ -86,7 +86,7 @@ func TestNoAdviceOnTheDataOfAStackWithoutAny(t *testing.T) {
 		s.deployHub(project)
 		s.deploy(fmt.Sprintf(project, "hub:2"), "--compose")
 		r := s.rollback()
-		r.expect(t, ExitFailed)
+		r.expect(t, command.ExitFailed)
 		r.lacks(t, "migrated")
 		s.everyday("status").lacks(t, "migrated")
 	})
@@ -103,12 +103,12 @@ func TestDataCountsAsNewerOnlyIfANewerImageHasRun(t *testing.T) {
 			}
 		}
 		s.write("stack.yml", fmt.Sprintf(hubProject, "missing:2"))
-		s.everyday("up").expect(t, ExitFailed, "was rolled back")
+		s.everyday("up").expect(t, command.ExitFailed, "was rolled back")
 		expectNewer(0)
 
 		s.write("stack.yml", fmt.Sprintf(hubProject, "crash:3"))
 		r := s.everyday("up")
-		r.expect(t, ExitFailed, "was rolled back")
+		r.expect(t, command.ExitFailed, "was rolled back")
 		r.lacks(t, "migrated") // the older version works
 		s.everyday("status").lacks(t, "migrated")
 		expectNewer(4)
@@ -116,13 +116,4 @@ func TestDataCountsAsNewerOnlyIfANewerImageHasRun(t *testing.T) {
 		s.deploy(fmt.Sprintf(hubProject, "hub:1"), "--compose")
 		expectNewer(0)
 	})
-}
-
-func TestAdviceOnDataDoesNotOfferToTurnTheCheckOff(t *testing.T) {
-	t.Parallel()
-	advice := newerDataAdvice{cause: "cause", back: "back", forward: "forward"}
-	got := advice.endFailure("the site is broken\nNext: see its logs; " + verdict.TurnOff + ".")
-	if want := "the site is broken\nNext: see its logs.\nCause.\nBack.\nForward."; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
 }

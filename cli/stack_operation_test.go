@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/cli/command"
 )
 
 const operatedStack = `
@@ -36,7 +37,7 @@ func (s *stackSwarm) expectRunningTasks(want int) {
 func (s *stackSwarm) operate(verb, first, second string) {
 	s.t.Helper()
 	r := s.ctl("stack", verb, "app")
-	r.expect(s.t, ExitOK)
+	r.expect(s.t, command.ExitOK)
 	if _, rest, _ := strings.Cut(r.out, "service "+first); !strings.Contains(rest, "service "+second) {
 		s.t.Errorf("%s must precede %s:\n%s", first, second, r.out)
 	}
@@ -44,15 +45,15 @@ func (s *stackSwarm) operate(verb, first, second string) {
 
 func TestStackStopsStartsAndRestartsInOrder(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.ctl("stack", "stop", "app").expect(s.t, ExitNotFound)
+		s.ctl("stack", "stop", "app").expect(s.t, command.ExitNotFound)
 		s.deploy(fmt.Sprintf(operatedStack, "lingering:1"), "--compose")
 		s.operate("stop", "app_web", "app_db")
 		s.expectRunningTasks(0)
 		s.Wait(time.Hour)
 		s.expectTaskCount("app_nightly", 0)
-		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stopped")
+		s.ctl("stack", "ls").expect(s.t, command.ExitOK, "Stopped")
 		s.ctl("cluster", "health").lacks(s.t, "app_")
-		s.ctl("stack", "stop", "app").expect(s.t, ExitOK, "Stack app has stopped")
+		s.ctl("stack", "stop", "app").expect(s.t, command.ExitOK, "Stack app has stopped")
 
 		s.operate("start", "app_db", "app_web")
 		s.expectRunningTasks(4)
@@ -65,7 +66,7 @@ func TestStackStopsStartsAndRestartsInOrder(t *testing.T) {
 		s.expectTaskCount("app_migrate", 1)
 		s.expectTaskCount("app_seed", 1)
 		s.expectHistory("1 Deploy: Succeeded")
-		s.stack("plan", "--compose").expect(s.t, ExitOK)
+		s.stack("plan", "--compose").expect(s.t, command.ExitOK)
 		s.Wait(time.Hour)
 		s.expectTaskCount("app_nightly", 1)
 	})
@@ -76,20 +77,20 @@ func TestDeployStartsAStoppedStack(t *testing.T) {
 		s.deploy(fmt.Sprintf(operatedStack, "web:1"), "--compose")
 		s.operate("stop", "app_web", "app_db")
 		s.write("stack.yml", fmt.Sprintf(operatedStack, "crash"))
-		s.stack("deploy", "--compose", "--atomic").expect(s.t, ExitFailed, "was rolled back to revision 1")
+		s.stack("deploy", "--compose", "--atomic").expect(s.t, command.ExitFailed, "was rolled back to revision 1")
 		s.expectRunningTasks(0)
 		s.operate("start", "app_db", "app_web")
 		s.expectRunningTasks(4)
 
 		s.operate("stop", "app_web", "app_db")
-		s.ctl("service", "restart", "app_web").expect(s.t, ExitOK, "is stopped with its stack")
+		s.ctl("service", "restart", "app_web").expect(s.t, command.ExitOK, "is stopped with its stack")
 		s.deploy(fmt.Sprintf(operatedStack, "web:2"), "--compose")
-		s.ctl("service", "rollback", "app_web").expect(s.t, ExitOK)
+		s.ctl("service", "rollback", "app_web").expect(s.t, command.ExitOK)
 		s.expectRunningTasks(4)
 
 		// The order outlasts an undo that writes only some services.
 		s.write("stack.yml", strings.Replace(fmt.Sprintf(operatedStack, "web:1"), "image: agent", "image: crash", 1))
-		s.stack("deploy", "--compose", "--atomic").expect(s.t, ExitFailed)
+		s.stack("deploy", "--compose", "--atomic").expect(s.t, command.ExitFailed)
 		s.operate("stop", "app_web", "app_db")
 	})
 }
@@ -101,26 +102,26 @@ services:
   looping: {image: flaky}
   ended: {image: flaky, deploy: {restart_policy: {condition: none}}}
   migrate: {image: flaky, deploy: {mode: replicated-job}}`)
-		s.stack("deploy").expect(s.t, ExitFailed)
+		s.stack("deploy").expect(s.t, command.ExitFailed)
 		s.Wait(time.Minute)
-		s.ctl("stack", "stop", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "stop", "app").expect(s.t, command.ExitOK)
 		s.ctl("cluster", "health").lacks(s.t, "app_")
 		s.write("repaired", "")
-		s.ctl("stack", "start", "app").expect(s.t, ExitOK, "app_migrate had not completed")
-		s.ctl("job", "run", "app_migrate").expect(s.t, ExitError, "did not run")
+		s.ctl("stack", "start", "app").expect(s.t, command.ExitOK, "app_migrate had not completed")
+		s.ctl("job", "run", "app_migrate").expect(s.t, command.ExitError, "did not run")
 		s.expectRunningTasks(2)
 		s.deploy("services: {migrate: {image: flaky, deploy: {mode: replicated-job}}}")
-		s.ctl("stack", "services", "app").expect(s.t, ExitOK, "1 completed")
+		s.ctl("stack", "services", "app").expect(s.t, command.ExitOK, "1 completed")
 	})
 }
 
 func TestStackWithAStoppedMigrationHasNotConverged(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: web}, migrate: {image: flaky, deploy: {mode: replicated-job}}}")
-		s.stack("deploy", "--timeout", "30s").expect(s.t, ExitTimeout)
-		s.ctl("stack", "stop", "app").expect(s.t, ExitOK)
-		s.ctl("stack", "start", "app").expect(s.t, ExitOK)
-		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stalled", "app_migrate is stopped while other services run")
+		s.stack("deploy", "--timeout", "30s").expect(s.t, command.ExitTimeout)
+		s.ctl("stack", "stop", "app").expect(s.t, command.ExitOK)
+		s.ctl("stack", "start", "app").expect(s.t, command.ExitOK)
+		s.ctl("stack", "ls").expect(s.t, command.ExitOK, "Stalled", "app_migrate is stopped while other services run")
 	})
 }
 
@@ -128,8 +129,8 @@ func TestRestartDoesNotSpreadAFailedUpdate(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy("services: {web: {image: 'web:1', deploy: {replicas: 2}}}")
 		s.write("stack.yml", "services: {web: {image: flaky, deploy: {replicas: 2}}}")
-		s.stack("deploy").expect(s.t, ExitFailed)
-		s.ctl("stack", "restart", "app").expect(s.t, ExitError, "swarmctl stack rollback app")
+		s.stack("deploy").expect(s.t, command.ExitFailed)
+		s.ctl("stack", "restart", "app").expect(s.t, command.ExitError, "swarmctl stack rollback app")
 	})
 }
 
@@ -138,13 +139,13 @@ func TestStopInTheMiddleOfAnUpdate(t *testing.T) {
 		const stack = "services: {web: {image: 'slow:%d', deploy: {replicas: 2, update_config: {order: start-first}}}}"
 		s.deploy(fmt.Sprintf(stack, 1))
 		_, wait := s.start("stack.yml", fmt.Sprintf(stack, 2))
-		s.ctl("stack", "stop", "app").expect(s.t, ExitConflict, "is being deployed")
-		s.ctl("stack", "cancel", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "stop", "app").expect(s.t, command.ExitConflict, "is being deployed")
+		s.ctl("stack", "cancel", "app").expect(s.t, command.ExitOK)
 		wait()
-		s.ctl("stack", "stop", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "stop", "app").expect(s.t, command.ExitOK)
 		s.Wait(30 * time.Minute)
 		s.expectRunningTasks(0)
-		s.ctl("stack", "start", "app").expect(s.t, ExitOK)
+		s.ctl("stack", "start", "app").expect(s.t, command.ExitOK)
 		s.expectRunningTasks(2)
 	})
 }
@@ -156,9 +157,9 @@ func TestStopSurvivesItsLeaderAndADrain(t *testing.T) {
 		go func() { done <- s.ctl("stack", "stop", "app") }()
 		s.Wait(2 * time.Second)
 		s.Machine("m1").Kill()
-		(<-done).expect(s.t, ExitOK, "Stack app has stopped")
-		s.ctl("node", "drain", "m2").expect(s.t, ExitOK)
-		s.ctl("stack", "ls").expect(s.t, ExitOK, "Stopped")
+		(<-done).expect(s.t, command.ExitOK, "Stack app has stopped")
+		s.ctl("node", "drain", "m2").expect(s.t, command.ExitOK)
+		s.ctl("stack", "ls").expect(s.t, command.ExitOK, "Stopped")
 		s.Wait(time.Minute)
 		s.operate("start", "app_db", "app_web")
 	})
@@ -169,11 +170,11 @@ func TestStopNeedsTheRightToDeploy(t *testing.T) {
 		s.write("script", "admin")
 		s.deploy(adminStack)
 		ci := s.deployUser()
-		ci("stack", "stop", "other").expect(s.t, ExitError, "needs the grant")
-		ci("stack", "stop", "app").expect(s.t, ExitError, "needs the grant")
+		ci("stack", "stop", "other").expect(s.t, command.ExitError, "needs the grant")
+		ci("stack", "stop", "app").expect(s.t, command.ExitError, "needs the grant")
 		s.deploy("services: {proxy: {image: 'web:2'}}")
 		for _, verb := range []string{"stop", "start", "restart"} {
-			ci("stack", verb, "app").expect(s.t, ExitOK)
+			ci("stack", verb, "app").expect(s.t, command.ExitOK)
 		}
 	})
 }

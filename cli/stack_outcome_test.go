@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/api/skep"
+	"skep/cli/command"
 	"skep/model"
 )
 
@@ -22,7 +22,7 @@ services:
 `)
 		for range 3 {
 			began := time.Now()
-			s.stack("deploy").expect(s.t, ExitFailed, "Error: service app_crash failed", "| line 32",
+			s.stack("deploy").expect(s.t, command.ExitFailed, "Error: service app_crash failed", "| line 32",
 				"Other services:\n  app_gpu 0/1 running", "constraints not satisfied", "Not deployed yet: app_web")
 			if took := time.Since(began); took > 30*time.Second { // in fake time
 				s.t.Errorf("the deployment took %s", took)
@@ -35,9 +35,9 @@ services:
 func TestStackDeployReportsAFailureRatherThanATimeout(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {broken: {image: missing}}")
-		s.stack("deploy").expect(s.t, ExitFailed)
+		s.stack("deploy").expect(s.t, command.ExitFailed)
 		s.write("stack.yml", "services: {broken: {image: missing}, db: {image: slow}}")
-		s.stack("deploy", "--timeout", "15s").expect(s.t, ExitFailed,
+		s.stack("deploy", "--timeout", "15s").expect(s.t, command.ExitFailed,
 			"app: app_broken failed to converge", "Error: service app_broken failed", "No such image", "\n  app_db 0/1")
 	})
 }
@@ -47,33 +47,33 @@ func TestFailedStackDeployNamesTheWayBack(t *testing.T) {
 		for _, image := range []string{"missing", "crash"} {
 			s.write("stack.yml", "services: {web: {image: "+image+"}}")
 			failed := s.stack("deploy")
-			failed.expect(s.t, ExitFailed)
+			failed.expect(s.t, command.ExitFailed)
 			failed.lacks(s.t, "stack rollback", "is ready")
 		}
 		s.write("stack.yml", "services: {web: {image: web}}")
-		s.stack("deploy").expect(s.t, ExitOK)
+		s.stack("deploy").expect(s.t, command.ExitOK)
 		s.write("stack.yml", "services: {web: {image: crash}}")
 		s.stack("plan").lacks(s.t, "com.docker.stack.image")
-		s.stack("deploy").expect(s.t, ExitFailed, "run 'swarmctl stack rollback app'")
+		s.stack("deploy").expect(s.t, command.ExitFailed, "run 'swarmctl stack rollback app'")
 		explained := s.ctl("service", "explain", "app_web")
-		explained.expect(s.t, ExitOK, "Last log lines of app_web.1", "| line 32")
+		explained.expect(s.t, command.ExitOK, "Last log lines of app_web.1", "| line 32")
 		if strings.Count(explained.out, "update paused") != 1 {
 			s.t.Errorf("the paused update is not named once:\n%s", explained.out)
 		}
-		s.ctl("service", "ps", "web").expect(s.t, ExitNotFound, `service "web" not found: did you mean app_web?`)
+		s.ctl("service", "ps", "web").expect(s.t, command.ExitNotFound, `service "web" not found: did you mean app_web?`)
 	})
 }
 
 func TestServiceCommandsPrintTheLogsOfTheFailedTask(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.ctl("service", "create", "web", "--image", "web").expect(s.t, ExitOK)
+		s.ctl("service", "create", "web", "--image", "web").expect(s.t, command.ExitOK)
 		s.ctl("service", "update", "web", "--image", "crash", "--update-on-failure", "rollback").
-			expect(s.t, ExitFailed, "was rolled back", "Last log lines of web.1", "| line 03", "| line 32")
+			expect(s.t, command.ExitFailed, "was rolled back", "Last log lines of web.1", "| line 03", "| line 32")
 		s.ctl("service", "update", "web", "--image", "crash").
-			expect(s.t, ExitFailed, "update paused", "Last log lines of web.1", "| line 32")
-		s.ctl("service", "explain", "web").expect(s.t, ExitOK, "swarmctl service rollback web")
+			expect(s.t, command.ExitFailed, "update paused", "Last log lines of web.1", "| line 32")
+		s.ctl("service", "explain", "web").expect(s.t, command.ExitOK, "swarmctl service rollback web")
 		s.ctl("job", "run", "once", "--image", "crash", "--restart-condition", "none").
-			expect(s.t, ExitFailed, "Last log lines of once", "| line 32")
+			expect(s.t, command.ExitFailed, "Last log lines of once", "| line 32")
 	})
 }
 
@@ -88,12 +88,12 @@ services:
 		update, flag string
 		want         int
 	}{
-		{"--replicas 1 --force", "--preserve-scale", ExitOK},
-		{"--force", "--prune", ExitOK},
-		{"--label-add last-run=now", "--prune", ExitOK},
-		{"--replicas 1 --force", "--prune", ExitConflict},
-		{"--label-add schedule=hourly", "--preserve-scale", ExitConflict},
-		{"--image web:other", "--preserve-scale", ExitConflict},
+		{"--replicas 1 --force", "--preserve-scale", command.ExitOK},
+		{"--force", "--prune", command.ExitOK},
+		{"--label-add last-run=now", "--prune", command.ExitOK},
+		{"--replicas 1 --force", "--prune", command.ExitConflict},
+		{"--label-add schedule=hourly", "--preserve-scale", command.ExitConflict},
+		{"--image web:other", "--preserve-scale", command.ExitConflict},
 	} {
 		// The deployment has already written app_cron, and has yet to write app_late.
 		for _, service := range []string{"app_cron", "app_late"} {
@@ -104,7 +104,7 @@ services:
 					done := make(chan result)
 					go func() { done <- s.stack("deploy", test.flag) }()
 					s.Wait(5 * time.Second)
-					s.ctl(strings.Fields("service update -d "+service+" "+test.update)...).expect(s.t, ExitOK)
+					s.ctl(strings.Fields("service update -d "+service+" "+test.update)...).expect(s.t, command.ExitOK)
 					(<-done).expect(s.t, test.want)
 				})
 			})
@@ -120,38 +120,23 @@ func TestOversizedStackIsAnError(t *testing.T) {
 			file += fmt.Sprintf("  c%d: {file: large}\n", i)
 		}
 		s.write("stack.yml", file)
-		s.stack("plan").expect(s.t, ExitError, "stack.yml:", "the stack is too large", "64 MiB")
+		s.stack("plan").expect(s.t, command.ExitError, "stack.yml:", "the stack is too large", "64 MiB")
 	})
 }
 
 func TestUndoGivesNoAdviceOnAServiceThatItHasRemoved(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: web, restart: always}}")
-		s.everyday("up").expect(t, ExitOK)
+		s.everyday("up").expect(t, command.ExitOK)
 		s.write("stack.yml", "services: {web: {image: web, restart: always}, new: {image: crash, restart: always}}")
 		for _, r := range []result{s.everyday("up"), s.stack("deploy", "--compose", "--atomic")} {
-			r.expect(t, ExitFailed, "service app_new failed", "| line 32", "has removed the new service app_new")
+			r.expect(t, command.ExitFailed, "service app_new failed", "| line 32", "has removed the new service app_new")
 			r.lacks(t, "ps --all", "task logs")
 		}
-		s.everyday("status").expect(t, ExitOK, "was rolled back", "revision 4 failed with the error: service app_new failed")
+		s.everyday("status").expect(t, command.ExitOK, "was rolled back", "revision 4 failed with the error: service app_new failed")
 		s.write("stack.yml", "services: {web: {image: crash, restart: always}}")
 		r := s.everyday("up")
-		r.expect(t, ExitFailed, "See 'swarmctl service ps --all app_web'")
+		r.expect(t, command.ExitFailed, "See 'swarmctl service ps --all app_web'")
 		r.lacks(t, "has removed")
 	})
-}
-
-func TestOtherServicesLackTheGuestThatHasFailed(t *testing.T) {
-	t.Parallel()
-	got := otherServices(&skep.StackDeploy{
-		FailedService: "vpn", Cause: "service side failed to converge: exit 1",
-		Services: []*skep.DeployedService{
-			{Name: "vpn", Id: "1", Failed: true, Changed: true, Text: "runs, but service side failed to converge"},
-			{Name: "side", Id: "2", Reason: "exit 1", Text: "0/1 running"},
-			{Name: "sidecar", Id: "3", Reason: "no node", Text: "0/1 running"},
-		},
-	})
-	if got != "\nOther services:\n  sidecar 0/1 running" {
-		t.Errorf("got %q", got)
-	}
 }

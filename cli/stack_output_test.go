@@ -2,13 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"skep/internal/stack/remark"
+	"skep/cli/command"
 )
 
 func TestStackGroupsEqualWarnings(t *testing.T) {
@@ -19,7 +17,7 @@ func TestStackGroupsEqualWarnings(t *testing.T) {
 		}
 		s.write("stack.yml", file+"  z: {image: web, pid: host}\n")
 		r := s.stack("deploy", "--timeout", "10s")
-		r.expect(s.t, ExitTimeout, "stack.yml:2: services.s00.container_name: ignored: ",
+		r.expect(s.t, command.ExitTimeout, "stack.yml:2: services.s00.container_name: ignored: ",
 			"(also services.s01.container_name, services.s02.container_name, services.s03.container_name and 8 more)\n",
 			"services.s03.privileged and 8 more; services.z.pid)\n",
 			"Warning: services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed",
@@ -28,7 +26,7 @@ func TestStackGroupsEqualWarnings(t *testing.T) {
 			s.t.Errorf("got %d warnings, want 3:\n%s", n, r.errs)
 		}
 		r = s.stack("plan")
-		r.expect(s.t, ExitOK, "# services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed")
+		r.expect(s.t, command.ExitOK, "# services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed")
 		r.lacks(s.t, "= service")
 	})
 }
@@ -42,7 +40,7 @@ services:
   web: {image: web, depends_on: {db: {condition: service_healthy}}}
 `)
 		r := s.stack("deploy", "--timeout", "70s")
-		r.expect(s.t, ExitTimeout, "app: app_web waits for app_db", "app: app_db 1/1 running\n", "app: 2/3 services\n")
+		r.expect(s.t, command.ExitTimeout, "app: app_web waits for app_db", "app: app_db 1/1 running\n", "app: 2/3 services\n")
 		if n := strings.Count(r.errs, "app: app_gpu 0/1 running"); n != 3 || !strings.Contains(r.errs, "; timeout in ") {
 			s.t.Errorf("want the wait at once and every 30 seconds, with the time that is left:\n%s", r.errs)
 		}
@@ -57,77 +55,19 @@ services:
 	})
 }
 
-func TestProgressOnATerminalHasALinePerUnfinishedPart(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	r := &screenReporter{out: &out, name: "app", size: func() (int, int) { return 20, 5 }}
-	expect := func(want string) {
-		t.Helper()
-		if out.String() != want {
-			t.Errorf("got %q, want %q", out.String(), want)
-		}
-		out.Reset()
-	}
-	r.report(step{text: "0/9", parts: slices.Repeat([]part{{name: "db", text: "0/1"}}, 9)})
-	expect("\r\x1b[Japp 0/9\n  db 0/1\n  db 0/1\n  and 7 more")
-	later := step{text: "1/2", parts: []part{
-		{name: "db", text: "1/1", finished: true}, {name: "web", text: "waits for something long"},
-	}}
-	r.report(later)
-	expect("\x1b[3A\r\x1b[Japp 1/2\n  web waits for\n      something\n      long")
-	r.report(later)
-	expect("")
-	r.end()
-	expect("\x1b[3A\r\x1b[Japp 1/2\n")
-}
-
-func TestScreenShowsTheTimeoutOnce(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var out strings.Builder
-		r := &screenReporter{out: &out, name: "app", size: func() (int, int) { return 80, 24 }}
-		r.report(step{text: "0/2", timeout: time.Now().Add(time.Minute), parts: []part{
-			{name: "db", text: "0/1"}, {name: "web", text: "0/1", deadline: time.Now().Add(time.Second)},
-		}})
-		if want := "\r\x1b[Japp 0/2\n  db 0/1\n  web 0/1; giving up in 1s"; out.String() != want {
-			t.Errorf("got %q, want %q", out.String(), want)
-		}
-	})
-}
-
 func TestUpDoesNotWatchProvenTasksAgain(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: web, restart: always}}")
-		s.everyday("up").expect(s.t, ExitOK, "verifying that tasks are stable")
+		s.everyday("up").expect(s.t, command.ExitOK, "verifying that tasks are stable")
 		r := s.everyday("up")
-		r.expect(s.t, ExitOK, "Nothing to change")
+		r.expect(s.t, command.ExitOK, "Nothing to change")
 		r.lacks(s.t, "verifying")
 
 		// Nothing has watched these.
 		s.write("stack.yml", "services: {web: {image: web, restart: always}, api: {image: web, restart: always}}")
-		s.stack("deploy", "--compose", "--detach").expect(s.t, ExitOK)
+		s.stack("deploy", "--compose", "--detach").expect(s.t, command.ExitOK)
 		s.Wait(time.Second)
-		s.everyday("up").expect(s.t, ExitOK, "verifying that tasks are stable")
-	})
-}
-
-func TestCountdownShowsTheFirstLimit(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		for _, c := range []struct {
-			own, whole time.Duration
-			want       string
-		}{
-			{time.Second, time.Minute, "; giving up in 1s"},
-			{time.Hour, time.Minute, "; timeout in 1m0s"},
-			{0, time.Minute, "; timeout in 1m0s"},
-			{time.Second, 0, "; giving up in 1s"},
-			{0, 100 * 365 * 24 * time.Hour, ""},
-		} {
-			if got := countdown(time.Time{}, step{timeout: time.Now().Add(c.whole)}, wait{deadline: time.Now().Add(c.own)}); got != c.want {
-				t.Errorf("%v: got %q", c, got)
-			}
-		}
+		s.everyday("up").expect(s.t, command.ExitOK, "verifying that tasks are stable")
 	})
 }
 
@@ -140,11 +80,11 @@ networks:
   back: {internal: true, ipam: {config: [{subnet: 10.9.0.0/24}]}}
 `
 		s.write("stack.yml", fmt.Sprintf(file, 1))
-		s.stack("plan").expect(s.t, ExitChanges, "+ network app_back\n    + internal: true\n"+
+		s.stack("plan").expect(s.t, command.ExitChanges, "+ network app_back\n    + internal: true\n"+
 			"    + ipam.config: [{subnet: 10.9.0.0/24}]\n+ network app_default\n+ service")
 		s.deploy(fmt.Sprintf(file, 1))
 		s.deploy(fmt.Sprintf(file, 2))
-		s.ctl("service", "inspect", "app_web").expect(s.t, ExitOK, "Update:", " Completed\n",
+		s.ctl("service", "inspect", "app_web").expect(s.t, command.ExitOK, "Update:", " Completed\n",
 			"Network:", " app_back, alias web, virtual IP 10.9.0.", "app_default")
 	})
 }
@@ -156,37 +96,25 @@ services:
   crash: {image: crash, deploy: {restart_policy: {delay: 1m}, placement: {constraints: [node.role==worker]}}}
   web: {image: web, deploy: {placement: {constraints: [node.role==manager]}}}
 `, "--detach")
-		s.ctl("service", "create", "-d", "outsider", "--image", "crash").expect(s.t, ExitOK)
+		s.ctl("service", "create", "-d", "outsider", "--image", "crash").expect(s.t, command.ExitOK)
 		s.Wait(4 * time.Second)
-		s.ctl("stack", "ps", "app").expect(s.t, ExitOK, "app_crash.1", "Ready", "last attempt failed: ", "7", "app_web.1")
+		s.ctl("stack", "ps", "app").expect(s.t, command.ExitOK, "app_crash.1", "Ready", "last attempt failed: ", "7", "app_web.1")
 
 		r := s.ctl("node", "ps", "w1")
-		r.expect(s.t, ExitOK, "app_crash.1", "last attempt failed: ")
+		r.expect(s.t, command.ExitOK, "app_crash.1", "last attempt failed: ")
 		r.lacks(s.t, "app_web", "Failed")
-		s.ctl("node", "ps", "--all", "w1", "m1").expect(s.t, ExitOK, "Failed", "app_web.1")
+		s.ctl("node", "ps", "--all", "w1", "m1").expect(s.t, command.ExitOK, "Failed", "app_web.1")
 		r = s.ctl("node", "ps")
-		r.expect(s.t, ExitOK, "app_web.1")
+		r.expect(s.t, command.ExitOK, "app_web.1")
 		r.lacks(s.t, "app_crash")
-		s.ctl("node", "ps", "nobody").expect(s.t, ExitNotFound)
+		s.ctl("node", "ps", "nobody").expect(s.t, command.ExitNotFound)
 
 		r = s.ctl("stack", "logs", "--tail", "2", "app")
-		r.expect(s.t, ExitOK, "app_crash.1@w1 | line 31", "line 32")
+		r.expect(s.t, command.ExitOK, "app_crash.1@w1 | line 31", "line 32")
 		r.lacks(s.t, "line 30", "outsider")
-		s.ctl("stack", "logs", "other").expect(s.t, ExitNotFound)
-		s.ctl("stack", "logs", "").expect(s.t, ExitError, "empty")
+		s.ctl("stack", "logs", "other").expect(s.t, command.ExitNotFound)
+		s.ctl("stack", "logs", "").expect(s.t, command.ExitError, "empty")
 	})
-}
-
-func TestNoteOnSeveralServicesIsAboutEach(t *testing.T) {
-	t.Parallel()
-	got := noteLines(groupNotes([]remark.Remark{
-		remark.AboutService(remark.Spec, "a", "it has host settings"), remark.AboutService(remark.Spec, "b", "it has host settings"), remark.AboutService(remark.Spec, "c", "it has exited"),
-		remark.AboutService(remark.Spec, "a", "its image is old"), remark.AboutService(remark.Spec, "b", "its image is old"),
-	}))
-	want := []string{"services a, b: each has host settings", "service c: it has exited", "services a, b: for each, its image is old"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
-	}
 }
 
 func TestTextPlanOfANewServiceLacksInternalLabels(t *testing.T) {
@@ -201,8 +129,8 @@ volumes:
   tagged: {labels: {owner: "a, b"}}
 `)
 		r := s.everyday("plan")
-		r.expect(t, ExitChanges, "+ labels.team: a", "+ volumes./data: {source: app_data, type: volume}\n", `volume_options.labels.owner: "a, b"}`)
+		r.expect(t, command.ExitChanges, "+ labels.team: a", "+ volumes./data: {source: app_data, type: volume}\n", `volume_options.labels.owner: "a, b"}`)
 		r.lacks(t, "com.docker.", "skep.stack.", "skep.loopback.ports")
-		s.everyday("plan", "-o", "json").expect(t, ExitChanges, "volume_options.labels.com.docker.stack.namespace: app")
+		s.everyday("plan", "-o", "json").expect(t, command.ExitChanges, "volume_options.labels.com.docker.stack.namespace: app")
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 // pauseDeploy leaves a deploy running whose old worker takes twelve minutes to stop, which exceeds the default timeout.
@@ -21,16 +22,16 @@ func (s *stackSwarm) pauseDeploy() {
 func TestDefaultTimeoutOfStackWaitPausesWithTheDeploy(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.pauseDeploy()
-		s.ctl("stack", "wait", "app", "--timeout", "20s").expect(s.t, ExitTimeout, "timed out after 20s", "grace period of 30m")
-		s.ctl("stack", "wait", "app").expect(s.t, ExitOK, "Stack app has converged")
+		s.ctl("stack", "wait", "app", "--timeout", "20s").expect(s.t, command.ExitTimeout, "timed out after 20s", "grace period of 30m")
+		s.ctl("stack", "wait", "app").expect(s.t, command.ExitOK, "Stack app has converged")
 	})
 }
 
 func TestTimeoutOfARepeatedDeployEndsOnlyThatCommand(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.pauseDeploy()
-		s.stack("deploy", "--atomic", "--timeout", "20s").expect(s.t, ExitTimeout, "Attaching to the running deploy", "timed out after 20s")
-		s.stack("deploy", "--atomic").expect(s.t, ExitOK, "Attaching to the running deploy", "Stack app has converged")
+		s.stack("deploy", "--atomic", "--timeout", "20s").expect(s.t, command.ExitTimeout, "Attaching to the running deploy", "timed out after 20s")
+		s.stack("deploy", "--atomic").expect(s.t, command.ExitOK, "Attaching to the running deploy", "Stack app has converged")
 		s.expectImages("worker=queue:2")
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 func TestMissingTagLeavesTheOnlyReplicaRunning(t *testing.T) {
@@ -21,15 +22,15 @@ func TestMissingTagLeavesTheOnlyReplicaRunning(t *testing.T) {
 				first := s.tasks("app_web")[0].Id
 				s.write("stack.yml", fmt.Sprintf(file, "missing"))
 				for _, flags := range [][]string{{"--atomic"}, nil, {"--atomic"}, nil} {
-					s.stack("deploy", flags...).expect(s.t, ExitFailed, "No such image")
+					s.stack("deploy", flags...).expect(s.t, command.ExitFailed, "No such image")
 					if t := s.tasks("app_web")[0]; t.Id != first || t.DesiredState != api.TaskState_RUNNING {
 						s.t.Fatalf("after a deploy with %q, the working task is gone: %v", flags, t)
 					}
 				}
 				s.Machine("m1").Script = func(*api.Task) fake.Script { return fake.Script{} } // the tag is pushed
-				s.stack("deploy").expect(s.t, ExitOK, "has converged")
+				s.stack("deploy").expect(s.t, command.ExitOK, "has converged")
 				s.expectImages("web=missing:latest")
-				s.ctl("service", "rollback", "app_web").expect(s.t, ExitOK)
+				s.ctl("service", "rollback", "app_web").expect(s.t, command.ExitOK)
 				s.expectImages("web=web:1")
 			})
 		})

@@ -8,6 +8,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 // slowToStop makes tasks of the image "db" take five seconds to stop.
@@ -59,10 +60,10 @@ func TestRenamedServiceStopsFirstOnlyIfItSharesSomething(t *testing.T) {
 				s.deploy(fmt.Sprintf(file, "old", keys))
 				s.write("stack.yml", fmt.Sprintf(file, "new", keys))
 				plan := s.stack("plan", "--prune")
-				plan.expect(s.t, ExitChanges, "- service app_old: stops 1 task", note, "Tasks: 0 restart, 1 start, 1 stop")
+				plan.expect(s.t, command.ExitChanges, "- service app_old: stops 1 task", note, "Tasks: 0 restart, 1 start, 1 stop")
 				plan.lacks(s.t, "cannot be placed")
 				r, together := s.deployWatching("app_old", "app_new", "--prune")
-				r.expect(s.t, ExitOK, "Removed service app_old", note)
+				r.expect(s.t, command.ExitOK, "Removed service app_old", note)
 				if together != (note == last) {
 					s.t.Errorf("the old and the new task ran together: %t", together)
 				}
@@ -78,11 +79,11 @@ func TestRenamedServiceWaitsAfterAnInterruptedDeploy(t *testing.T) {
 		s.slowToStop()
 		s.deploy(fmt.Sprintf(file, "old"))
 		s.write("stack.yml", fmt.Sprintf(file, "new"))
-		s.stack("plan").expect(s.t, ExitChanges, "add --prune, which removes app_old", "it runs beside app_new, and both use volume app_data")
+		s.stack("plan").expect(s.t, command.ExitChanges, "add --prune, which removes app_old", "it runs beside app_new, and both use volume app_data")
 		s.stack("deploy", "--prune", "--timeout", "2s").
-			expect(s.t, ExitTimeout, "app_new waits for app_old to stop", "Not deployed yet: app_new")
+			expect(s.t, command.ExitTimeout, "app_new waits for app_old to stop", "Not deployed yet: app_new")
 		r, together := s.deployWatching("app_old", "app_new", "--detach")
-		if r.expect(s.t, ExitOK, "Created service app_new"); together {
+		if r.expect(s.t, command.ExitOK, "Created service app_new"); together {
 			s.t.Error("the new task started while the old one was stopping")
 		}
 	})
@@ -98,7 +99,7 @@ func TestRenamedServiceStaysIfItsSuccessorHasNoImage(t *testing.T) {
 				s.write("stack.yml", fmt.Sprintf(file, "new", "missing", keys))
 				for _, flag := range []string{"--detach=false", "--detach", "--atomic"} {
 					r := s.stack("deploy", "--prune", flag)
-					r.expect(s.t, ExitFailed, "service app_new was not deployed", "No such image: missing", "Not removed yet: app_old")
+					r.expect(s.t, command.ExitFailed, "service app_new was not deployed", "No such image: missing", "Not removed yet: app_old")
 					r.lacks(s.t, "Removed service")
 					s.expectNames("service", "app_old")
 				}
@@ -111,8 +112,8 @@ func TestRenamedServiceStaysIfNoNodeSuitsItsSuccessor(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy("services: {old: {image: web, ports: ['80:80']}}")
 		s.write("stack.yml", "services: {new: {image: web, ports: ['80:80'], deploy: {placement: {constraints: [node.hostname==typo]}}}}")
-		for _, command := range []string{"plan", "deploy"} {
-			s.stack(command, "--prune").expect(s.t, ExitError, "it replaces the running service app_old, but no active node suits it")
+		for _, commandLine := range []string{"plan", "deploy"} {
+			s.stack(commandLine, "--prune").expect(s.t, command.ExitError, "it replaces the running service app_old, but no active node suits it")
 		}
 		s.expectNames("service", "app_old")
 	})
@@ -131,19 +132,19 @@ services:
     ports: ['80:80']
     depends_on: {migrate: {condition: service_completed_successfully}}
 `)
-		s.stack("deploy", "--prune").expect(s.t, ExitFailed, "Not deployed yet: app_new. Not removed yet: app_extra, app_old.")
+		s.stack("deploy", "--prune").expect(s.t, command.ExitFailed, "Not deployed yet: app_new. Not removed yet: app_extra, app_old.")
 		s.expectNames("service", "app_extra", "app_migrate", "app_old")
 		s.write("repaired", "")
-		s.stack("deploy", "--prune").expect(s.t, ExitOK, "Removed service app_old\nCreated service app_new\nRemoved service app_extra\n")
+		s.stack("deploy", "--prune").expect(s.t, command.ExitOK, "Removed service app_old\nCreated service app_new\nRemoved service app_extra\n")
 	})
 }
 
 func TestEarlierFailureDoesNotPreventPruning(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {broken: {image: missing}, old: {image: web}}")
-		s.stack("deploy").expect(s.t, ExitFailed)
+		s.stack("deploy").expect(s.t, command.ExitFailed)
 		s.write("stack.yml", "services: {broken: {image: missing}}")
-		s.stack("deploy", "--prune").expect(s.t, ExitFailed, "Removed service app_old")
+		s.stack("deploy", "--prune").expect(s.t, command.ExitFailed, "Removed service app_old")
 	})
 }
 
@@ -160,13 +161,13 @@ func TestRenamedDatabaseDoesNotStartBesideItsOrphan(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				const file = "volumes: {data: {}}\nservices: {%s: {image: db, restart: always, %s}%s}"
 				s.write("stack.yml", fmt.Sprintf(file, "old", keys, ", mail: {image: mail}"))
-				s.everyday("up").expect(s.t, ExitOK)
+				s.everyday("up").expect(s.t, command.ExitOK)
 				s.write("stack.yml", fmt.Sprintf(file, "new", keys, ""))
 				r := s.everyday("up")
-				r.expect(s.t, ExitError, refusal, "--remove-orphans, which removes app_mail, app_old", "Nothing was changed")
+				r.expect(s.t, command.ExitError, refusal, "--remove-orphans, which removes app_mail, app_old", "Nothing was changed")
 				r.lacks(s.t, "another port")
 				s.expectNames("service", "app_mail", "app_old")
-				s.everyday("up", "--remove-orphans").expect(s.t, ExitOK)
+				s.everyday("up", "--remove-orphans").expect(s.t, command.ExitOK)
 				s.expectNames("service", "app_new")
 			})
 		})
@@ -187,17 +188,17 @@ func TestOrphanCountsAsAWriterIfAStartWouldRunIt(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				const file = "volumes: {data: {}}\nservices: {web: {image: web, restart: always}, %s: {volumes: ['data:/d'], %s}}"
 				s.write("stack.yml", fmt.Sprintf(file, "old", c.keys))
-				s.everyday("up").expect(s.t, ExitOK)
+				s.everyday("up").expect(s.t, command.ExitOK)
 				s.Wait(time.Minute)
-				s.everyday("stop").expect(s.t, ExitOK)
+				s.everyday("stop").expect(s.t, command.ExitOK)
 				successor := strings.TrimSuffix(c.keys, ", scale: 0")
 				s.write("stack.yml", fmt.Sprintf(file, "new", successor))
 				if !c.refused {
-					s.everyday("up").expect(s.t, ExitOK)
+					s.everyday("up").expect(s.t, command.ExitOK)
 					return
 				}
-				s.everyday("up").expect(s.t, ExitError, "would run again when the stack is started", "--remove-orphans, which removes app_old")
-				s.everyday("up", "--remove-orphans").expect(s.t, ExitOK)
+				s.everyday("up").expect(s.t, command.ExitError, "would run again when the stack is started", "--remove-orphans, which removes app_old")
+				s.everyday("up", "--remove-orphans").expect(s.t, command.ExitOK)
 				s.expectNames("service", "app_new", "app_web")
 			})
 		})
@@ -219,10 +220,10 @@ func TestWriterBesideAnOrphanIsNotAlwaysRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 				s.write("stack.yml", "volumes: {data: {}}\nservices: {old: "+db+"}")
-				s.everyday("up").expect(s.t, ExitOK)
+				s.everyday("up").expect(s.t, command.ExitOK)
 				s.write("stack.yml", "volumes: {data: {}}\nservices: {"+c.services+"}")
 				r := s.everyday(append([]string{"plan"}, c.flags...)...)
-				r.expect(s.t, ExitChanges)
+				r.expect(s.t, command.ExitChanges)
 				r.lacks(s.t, "To deploy anyway")
 			})
 		})
@@ -232,9 +233,9 @@ func TestWriterBesideAnOrphanIsNotAlwaysRefused(t *testing.T) {
 func TestLastLineNamesTheWayBackFromARenamedProject(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "volumes: {data: {}}\nservices: {db: {image: db, restart: always, volumes: ['data:/d']}}")
-		s.everyday("up").expect(s.t, ExitOK)
+		s.everyday("up").expect(s.t, command.ExitOK)
 		r := s.everyday("up", "-pstore")
-		r.expect(s.t, ExitOK, ", but store is a new stack, whose volumes have none of the data of app")
+		r.expect(s.t, command.ExitOK, ", but store is a new stack, whose volumes have none of the data of app")
 		if want := "run 'swarmctl stack rm store', and put 'name: app' at the top of the Compose file.\n"; !strings.HasSuffix(r.out, want) {
 			s.t.Errorf("got\n%swant it to end with %s", r.out, want)
 		}
@@ -245,11 +246,11 @@ func TestLastLineNamesTheWayBackFromARenamedProject(t *testing.T) {
 func TestPortErrorNamesTheWayBackFromARenamedProject(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: web, restart: always, ports: ['8080:80']}}")
-		s.everyday("up").expect(s.t, ExitOK)
-		s.everyday("up", "-pstore").expect(s.t, ExitError, "port 8080", "put 'name: app' at the top of the Compose file instead")
+		s.everyday("up").expect(s.t, command.ExitOK)
+		s.everyday("up", "-pstore").expect(s.t, command.ExitError, "port 8080", "put 'name: app' at the top of the Compose file instead")
 		s.write("stack.yml", "services: {web: {image: other, restart: always, ports: ['8080:80']}}")
 		r := s.everyday("up", "-pstore")
-		r.expect(s.t, ExitError, "port 8080")
+		r.expect(s.t, command.ExitError, "port 8080")
 		r.lacks(s.t, "renamed")
 	})
 }

@@ -1,66 +1,20 @@
 package cli
 
 import (
-	"strings"
 	"testing"
 
-	"skep/api/skep"
+	"skep/cli/command"
 )
 
 func TestRollbackWithDataChangesNothingUnlessItIsClear(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy("services: {web: {image: 'web:1'}}", "--compose")
 		s.deploy("services: {web: {image: 'web:2'}}", "--compose")
-		s.everyday("rollback", "-y", "--except", "photos").expect(t, ExitError, "--except needs --with-data")
-		s.everyday("rollback", "-y", "--snapshot", "4f2a").expect(t, ExitError, "--snapshot needs --with-data")
-		s.everyday("rollback", "-y", "--with-data", "--snapshot", "").expect(t, ExitError, "--snapshot needs a value")
-		s.everyday("rollback", "-y", "--with-data", "--except", "").expect(t, ExitError, "--except needs a value")
-		s.everyday("rollback", "-y", "--with-data").expect(t, ExitError, "makes no backups", "Nothing was changed")
-		s.ctl("service", "inspect", "app_web").expect(t, ExitOK, "web:2")
+		s.everyday("rollback", "-y", "--except", "photos").expect(t, command.ExitError, "--except needs --with-data")
+		s.everyday("rollback", "-y", "--snapshot", "4f2a").expect(t, command.ExitError, "--snapshot needs --with-data")
+		s.everyday("rollback", "-y", "--with-data", "--snapshot", "").expect(t, command.ExitError, "--snapshot needs a value")
+		s.everyday("rollback", "-y", "--with-data", "--except", "").expect(t, command.ExitError, "--except needs a value")
+		s.everyday("rollback", "-y", "--with-data").expect(t, command.ExitError, "makes no backups", "Nothing was changed")
+		s.ctl("service", "inspect", "app_web").expect(t, command.ExitOK, "web:2")
 	})
-}
-
-func TestWaysOnAfterAFailedExchange(t *testing.T) {
-	t.Parallel()
-	b := &skep.DataRollback{
-		Stack: "shop", Revision: 7, FormerRevision: 8, Outcome: skep.DataRollback_INCOMPLETE,
-		Backup: &skep.StackBackup{SnapshotId: "4f2a91c0ffff"}, Except: []string{"/my photos"},
-	}
-	const again = "swarmctl stack rollback --with-data --to 7 --snapshot 4f2a91c0 --except"
-	refused, exchanged := &skep.VolumeRestore{}, &skep.VolumeRestore{Id: "k3v9x1qazz", Restored: true, Staged: true}
-	for name, c := range map[string]struct {
-		restores []*skep.VolumeRestore
-		forward  string
-	}{
-		"no node has exchanged":   {[]*skep.VolumeRestore{refused}, "swarmctl stack rollback --to 8 shop'."},
-		"one node has exchanged":  {[]*skep.VolumeRestore{refused, exchanged}, "swarmctl volume restore --undo k3v9x1qa && swarmctl stack rollback --to 8 shop'."},
-		"a node has not answered": {[]*skep.VolumeRestore{{InDoubt: true}, exchanged}, ""},
-	} {
-		text := stateAfterFailure(b, c.restores)
-		if _, forward, _ := strings.Cut(text, "instead, run '"); forward != c.forward || !strings.Contains(text, again) {
-			t.Errorf("%s: got %q", name, text)
-		}
-	}
-}
-
-func TestTheWayBackLeadsThroughEveryAttempt(t *testing.T) {
-	t.Parallel()
-	b := &skep.DataRollback{EarlierRestoreIds: []string{"first", "second"}}
-	got := strings.Join(undoCommands(b, []*skep.VolumeRestore{{Id: "third", Restored: true, Staged: true}}), " ")
-	if got = strings.ReplaceAll(got, "swarmctl volume restore --undo ", ""); got != "third second first" {
-		t.Errorf("undoes %s", got)
-	}
-}
-
-func TestFilesThatNameTheDeployedImage(t *testing.T) {
-	t.Parallel()
-	const digest = "@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-	for inFile, want := range map[string]bool{
-		"postgres": true, "docker.io/library/postgres:latest": true, "postgres" + digest: true,
-		"postgres:17": false, "postgres" + strings.Replace(digest, "01", "10", 1): false,
-	} {
-		if got := namesImage(inFile, "postgres:latest"+digest); got != want {
-			t.Errorf("%s: got %t", inFile, got)
-		}
-	}
 }

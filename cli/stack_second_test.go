@@ -10,6 +10,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 // The tests in this file start a second deploy while the migration or the slow stop of the first is under way.
@@ -94,8 +95,8 @@ func TestSecondDeployWaitsForAMigration(t *testing.T) {
 		"of an undone deploy":          {migration: "long:2", first: []string{"--atomic", "--timeout", "15s"}},
 		"of a deploy that timed out":   {migration: "long:2", first: []string{"--timeout", "15s"}},
 		"whose image is being pulled":  {migration: "slow-pull:2"},
-		"of a cancelled deploy":        {migration: "long:2", then: func(s *stackSwarm) { s.ctl("stack", "cancel", "app").expect(s.t, ExitOK) }},
-		"that a rollback left running": {migration: "long:2", then: func(s *stackSwarm) { s.rollback("--to", "1").expect(s.t, ExitOK) }},
+		"of a cancelled deploy":        {migration: "long:2", then: func(s *stackSwarm) { s.ctl("stack", "cancel", "app").expect(s.t, command.ExitOK) }},
+		"that a rollback left running": {migration: "long:2", then: func(s *stackSwarm) { s.rollback("--to", "1").expect(s.t, command.ExitOK) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
@@ -106,7 +107,7 @@ func TestSecondDeployWaitsForAMigration(t *testing.T) {
 					c.then(s)
 				}
 				r := s.deploy(migratingRelease("once:3", 3), "--compose")
-				r.expect(s.t, ExitOK, "waiting for the migration app_migrate to finish")
+				r.expect(s.t, command.ExitOK, "waiting for the migration app_migrate to finish")
 				first()
 				m.expectGap(s.t, c.migration, "once:3", 80*time.Second)
 				s.expectImages("migrate=once:3", "web=web:3")
@@ -131,7 +132,7 @@ func TestWaitForAMigrationOutlastsTheLeader(t *testing.T) {
 		_, first := s.start("two.yml", migratingRelease("long:2", 2), "--compose")
 		_, second := s.start("three.yml", migratingRelease("once:3", 3), "--compose")
 		s.changeLeader()
-		second().expect(t, ExitOK)
+		second().expect(t, command.ExitOK)
 		first()
 		m.expectGap(t, "long:2", "once:3", 2*time.Minute)
 	})
@@ -150,19 +151,19 @@ func TestAdvisedCommandEndsAHungMigration(t *testing.T) {
 				before, revisions := s.stackState("app"), strings.Count(s.ctl("stack", "history", "app").out, "\n")
 				s.write("stack.yml", fmt.Sprintf(migratingProject, 2, "once:3", 3))
 				r := s.everyday("up", "--wait-timeout", "30s")
-				r.expect(s.t, ExitTimeout, "timed out after 30s waiting for the migration app_migrate", "nothing was deployed", "'--wait-timeout 1h'")
+				r.expect(s.t, command.ExitTimeout, "timed out after 30s waiting for the migration app_migrate", "nothing was deployed", "'--wait-timeout 1h'")
 				if after := s.stackState("app"); after != before || strings.Count(s.ctl("stack", "history", "app").out, "\n") != revisions {
 					s.t.Errorf("the stack or its history has changed:\n%s\nwas:\n%s", after, before)
 				}
 				s.expectLiveMigration("hung:2")
-				s.paste(r.errs, "service logs").expect(s.t, ExitOK)
+				s.paste(r.errs, "service logs").expect(s.t, command.ExitOK)
 
 				_, second := s.start("stack.yml", fmt.Sprintf(migratingProject, 2, "once:3", 3), "--compose", "--atomic")
 				endedAt := time.Now()
-				r.expect(s.t, ExitTimeout, "end it with 'swarmctl service rm app_migrate'")
-				ci("service", "rm", "app_migrate").expect(s.t, ExitOK)
-				second().expect(s.t, ExitOK, "waiting for the removed migration app_migrate to stop")
-				if first().status == ExitOK || !m.startOf("web:2").IsZero() {
+				r.expect(s.t, command.ExitTimeout, "end it with 'swarmctl service rm app_migrate'")
+				ci("service", "rm", "app_migrate").expect(s.t, command.ExitOK)
+				second().expect(s.t, command.ExitOK, "waiting for the removed migration app_migrate to stop")
+				if first().status == command.ExitOK || !m.startOf("web:2").IsZero() {
 					s.t.Error("the first deploy has taken the end of its migration for a success")
 				}
 				if m.startOf("once:3").Before(endedAt.Add(8 * time.Second)) {
@@ -198,17 +199,17 @@ func TestOnlyADeployThatCouldInterruptAMigrationWaits(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deployMigratingProject("--compose")
 		_, first := s.start("two.yml", migratingRelease("hung:2", 2), "--compose", "--timeout", "1m")
-		s.stackFrom("two.yml", "deploy", "--compose", "--timeout", "1m").expect(t, ExitTimeout, "Attaching to the running deploy")
+		s.stackFrom("two.yml", "deploy", "--compose", "--timeout", "1m").expect(t, command.ExitTimeout, "Attaching to the running deploy")
 		first()
 
 		s.write("stack.yml", fmt.Sprintf(migratingProject, 2, "once:3", 3))
-		s.everyday("up", "mail").expect(t, ExitOK)
-		s.everyday("up", "db", "--wait-timeout", "20s").expect(t, ExitTimeout, "waiting for the migration app_migrate")
+		s.everyday("up", "mail").expect(t, command.ExitOK)
+		s.everyday("up", "db", "--wait-timeout", "20s").expect(t, command.ExitTimeout, "waiting for the migration app_migrate")
 		s.expectImages("db=db:1", "mail=mail:3")
 		s.expectLiveMigration("hung:2")
 
 		r := s.rollback("--to", "1")
-		r.expect(t, ExitOK)
+		r.expect(t, command.ExitOK)
 		r.lacks(t, "the migration")
 	})
 }
@@ -225,7 +226,7 @@ func TestNewestOfTheWaitingDeploysWins(t *testing.T) {
 				_, second := s.start("three.yml", migratingRelease("once:3", 3), "--compose")
 				s.Wait(offset)
 				s.deploy(migratingRelease("once:4", 4), "--compose")
-				second().expect(s.t, ExitConflict, "has taken over")
+				second().expect(s.t, command.ExitConflict, "has taken over")
 				first()
 				s.expectImages("migrate=once:4", "web=web:4")
 			})
@@ -238,8 +239,8 @@ func TestWaitingDeployDoesNotTakeBackALaterRollback(t *testing.T) {
 		s.deployMigratingProject("--compose")
 		_, first := s.start("two.yml", migratingRelease("long:2", 2), "--compose")
 		_, second := s.start("three.yml", migratingRelease("once:3", 3), "--compose")
-		s.rollback("--to", "1").expect(t, ExitOK)
-		second().expect(t, ExitConflict, "has taken over while this one waited, so nothing was deployed")
+		s.rollback("--to", "1").expect(t, command.ExitOK)
+		second().expect(t, command.ExitConflict, "has taken over while this one waited, so nothing was deployed")
 		first()
 		s.expectImages("web=web:1", "mail=mail:1")
 	})
@@ -287,12 +288,12 @@ func TestUndoReturnsToTheVersionThatServesDuringASlowStop(t *testing.T) {
 				_, first := s.start("two.yml", fmt.Sprintf(projectWithWorker, "web:2", "queue:2", onFailure), append(c.first, "--compose")...)
 				s.Wait(time.Minute)
 				s.write("stack.yml", fmt.Sprintf(projectWithWorker, c.web, c.worker, onFailure))
-				s.everyday("up").expect(s.t, ExitFailed, "was rolled back to revision 2")
+				s.everyday("up").expect(s.t, command.ExitFailed, "was rolled back to revision 2")
 				first()
 				s.expectImages("web=web:2", "worker=queue:2")
 				s.Wait(time.Minute)
 				s.expectRunningTasks(2)
-				s.stackFrom("two.yml", "plan", "--compose").expect(s.t, ExitOK, "No changes")
+				s.stackFrom("two.yml", "plan", "--compose").expect(s.t, command.ExitOK, "No changes")
 			})
 		})
 	}
@@ -306,7 +307,7 @@ func TestUndoSkipsAVersionThatHasNotServedDuringASlowStop(t *testing.T) {
 				s.deployBusyWorker("pause")
 				_, first := s.start("two.yml", fmt.Sprintf(projectWithWorker, web, "queue:2", "pause"), "--compose", "--atomic")
 				s.write("stack.yml", fmt.Sprintf(projectWithWorker, "crash:3", "queue:3", "pause"))
-				s.everyday("up").expect(s.t, ExitFailed, "was rolled back to revision 1")
+				s.everyday("up").expect(s.t, command.ExitFailed, "was rolled back to revision 1")
 				first()
 				s.expectImages("web=web:1", "worker=queue:1")
 			})

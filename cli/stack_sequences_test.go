@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"skep/api"
+	"skep/cli/command"
 	"skep/internal/state"
 	"skep/internal/sys/vfs"
 	"skep/internal/testing/testcluster"
@@ -27,7 +28,7 @@ import (
 func (s *stackSwarm) stackState(stack string) string {
 	s.t.Helper()
 	control := s.Control(s.via)
-	services, err := stackServices(s.t.Context(), control, stack)
+	services, err := command.StackServices(s.t.Context(), control, stack)
 	var text strings.Builder
 	for _, v := range services {
 		c := v.Spec.Task.GetContainer()
@@ -56,7 +57,7 @@ func (s *stackSwarm) restoreFromBackup() {
 	s.t.Helper()
 	path, disk := filepath.Join(s.dir, "backup"), vfs.NewMem()
 	r := s.ctl("cluster", "backup", path)
-	r.expect(s.t, ExitOK)
+	r.expect(s.t, command.ExitOK)
 	data, err := os.ReadFile(path)
 	if err == nil {
 		machine := swarmd.Machine{FS: disk, Lock: func(string) (io.Closer, error) { return io.NopCloser(nil), nil }}
@@ -113,7 +114,7 @@ func TestRollbackRestoresEveryRevisionOfRandomEdits(t *testing.T) {
 				q.writeTo(s)
 				r := s.ctl("stack", "deploy", q.name, "-c", filepath.Join(s.dir, "stack.yml"), "--resolve-image", "never",
 					"--detach", fmt.Sprint("--prune=", q.IntN(3) > 0))
-				r.expect(s.t, ExitOK)
+				r.expect(s.t, command.ExitOK)
 				var number int
 				if _, err := fmt.Sscanf(r.out, "Deploying revision %d", &number); err == nil {
 					q.states[number] = s.stackState(q.name)
@@ -136,7 +137,7 @@ func TestRollbackRestoresEveryRevisionOfRandomEdits(t *testing.T) {
 					continue
 				}
 				to := q.order[round]
-				s.ctl("stack", "rollback", q.name, "--to", fmt.Sprint(to), "--yes", "--detach").expect(s.t, ExitOK)
+				s.ctl("stack", "rollback", q.name, "--to", fmt.Sprint(to), "--yes", "--detach").expect(s.t, command.ExitOK)
 				if got := s.stackState(q.name); got != q.states[to] {
 					s.t.Fatalf("%s after the rollback to %d:\n%s\nwant:\n%s", q.name, to, got, q.states[to])
 				}

@@ -8,6 +8,7 @@ import (
 
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/cli/command"
 )
 
 func TestStartIgnoresTheFailuresBeforeARepair(t *testing.T) {
@@ -39,18 +40,18 @@ func TestStartIgnoresTheFailuresBeforeARepair(t *testing.T) {
 				if c.onFailure != "" {
 					damaged.Store(true)
 					s.write("stack.yml", fmt.Sprintf(project, 2, c.onFailure))
-					s.stack("deploy", "--compose").expect(s.t, ExitFailed)
+					s.stack("deploy", "--compose").expect(s.t, command.ExitFailed)
 				}
 				s.Wait(time.Minute)
-				s.everyday("start").expect(s.t, ExitFailed, "non-zero exit (7)")
+				s.everyday("start").expect(s.t, command.ExitFailed, "non-zero exit (7)")
 
 				if c.stops {
-					s.everyday("stop").expect(s.t, ExitOK)
+					s.everyday("stop").expect(s.t, command.ExitOK)
 				}
 				s.Wait(time.Second)
 				damaged.Store(false)
 				s.Wait(10 * time.Second)
-				s.everyday("start").expect(s.t, ExitOK, "Stack app has started")
+				s.everyday("start").expect(s.t, command.ExitOK, "Stack app has started")
 				s.expectRunningTasks(1)
 			})
 		})

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"skep/cli/command"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 func (s *stackSwarm) startAtomic(user func(...string) result, content string) {
 	s.t.Helper()
 	s.write("stack.yml", content)
-	user("stack", "deploy", "app", "--atomic", "-d", "--resolve-image", "never", "-c", s.dir+"/stack.yml").expect(s.t, ExitOK)
+	user("stack", "deploy", "app", "--atomic", "-d", "--resolve-image", "never", "-c", s.dir+"/stack.yml").expect(s.t, command.ExitOK)
 	s.Wait(30 * time.Second)
 }
 
@@ -27,9 +29,9 @@ func TestUndoDoesNotBringBackAnEarlierSpecThatTheUserCannotWrite(t *testing.T) {
 		s.write("script", "admin")
 		s.deploy(adminStack)
 		s.write("stack.yml", "services: {proxy: {image: crash}}")
-		s.stack("deploy").expect(s.t, ExitFailed)
+		s.stack("deploy").expect(s.t, command.ExitFailed)
 		ci := s.deployUser()
-		ci("service", "rollback", "app_proxy").expect(s.t, ExitError, "needs the grant")
+		ci("service", "rollback", "app_proxy").expect(s.t, command.ExitError, "needs the grant")
 		s.startAtomic(ci, userStack)
 		ci("stack", "cancel", "app")
 		if c := s.container("app_proxy"); len(c.Mounts) > 0 || c.Image != "crash:latest" {
@@ -45,9 +47,9 @@ func TestUndoDoesNotGiveAUsersConfigToAServiceWithMorePrivileges(t *testing.T) {
 		ci := s.deployUser()
 		s.startAtomic(ci, userStack)
 		s.write("script", "user")
-		ci("config", "rm", "app_script").expect(s.t, ExitOK)
-		ci("config", "create", "-l", "com.docker.stack.namespace=app", "app_script", s.dir+"/script").expect(s.t, ExitOK)
-		ci("stack", "cancel", "app").expect(s.t, ExitFailed, "one of its secrets or configs was replaced")
+		ci("config", "rm", "app_script").expect(s.t, command.ExitOK)
+		ci("config", "create", "-l", "com.docker.stack.namespace=app", "app_script", s.dir+"/script").expect(s.t, command.ExitOK)
+		ci("stack", "cancel", "app").expect(s.t, command.ExitFailed, "one of its secrets or configs was replaced")
 		s.expectImages("proxy=web:2")
 	})
 }
@@ -58,8 +60,8 @@ func TestUndoDoesNotGiveAUsersPortToAServiceWithMorePrivileges(t *testing.T) {
 		s.deploy(adminStack)
 		ci := s.deployUser("--allow-port", "8080")
 		s.startAtomic(ci, userStack)
-		ci("service", "update", "-d", "app_proxy", "--publish-add", "8080:2375").expect(s.t, ExitOK)
-		ci("stack", "cancel", "app").expect(s.t, ExitOK)
+		ci("service", "update", "-d", "app_proxy", "--publish-add", "8080:2375").expect(s.t, command.ExitOK)
+		ci("stack", "cancel", "app").expect(s.t, command.ExitOK)
 		s.expectImages("proxy=web:1")
 		s.ctl("service", "ls").lacks(s.t, "8080")
 	})
@@ -86,8 +88,8 @@ func TestUserCannotSetOffTheUndoOfAnAdminsDeploy(t *testing.T) {
 					s.startAtomic(ci, c.user)
 				}
 				if r := ci("stack", "cancel", "app"); c.says != "" {
-					r.expect(s.t, ExitError, c.says)
-					s.ctl("audit").expect(s.t, ExitOK, c.says)
+					r.expect(s.t, command.ExitError, c.says)
+					s.ctl("audit").expect(s.t, command.ExitOK, c.says)
 				}
 				if s.Wait(30 * time.Second); len(s.container("app_proxy").Mounts) > 0 {
 					s.t.Error("the user has brought back the mount")
@@ -127,11 +129,11 @@ services:
 				s.deploy(fmt.Sprintf(stack, c.kind, 2)+"  waiting: "+unplaceable, "--atomic", "--detach", "--timeout", "2m")
 				s.Wait(time.Minute)
 				s.write("script", "planted")
-				creator(c.kind, "rm", "app_script").expect(s.t, ExitOK)
-				creator(c.kind, "create", "-l", "com.docker.stack.namespace=app", "app_script", s.dir+"/script").expect(s.t, ExitOK)
+				creator(c.kind, "rm", "app_script").expect(s.t, command.ExitOK)
+				creator(c.kind, "create", "-l", "com.docker.stack.namespace=app", "app_script", s.dir+"/script").expect(s.t, command.ExitOK)
 				r := s.ctl("stack", "wait", "app")
 				if s.expectImages("plain=web:1", c.proxy, "web=web:1"); c.byUser {
-					r.expect(s.t, ExitFailed, "app_proxy", "app_script", "the user ci")
+					r.expect(s.t, command.ExitFailed, "app_proxy", "app_script", "the user ci")
 				}
 			})
 		})

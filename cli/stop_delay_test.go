@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/cli/command"
 )
 
 // runningTasks counts the tasks that their nodes report as running, whether or not they are wanted.
@@ -24,13 +25,13 @@ func TestDefaultTimeoutDoesNotCountStopDelays(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.deploy(file)
 		began := time.Now()
-		s.deploy(strings.Replace(file, "web:1", "web:2", 1)).expect(s.t, ExitOK, "app_web.1: it keeps serving for 6m0s")
+		s.deploy(strings.Replace(file, "web:1", "web:2", 1)).expect(s.t, command.ExitOK, "app_web.1: it keeps serving for 6m0s")
 		if took := time.Since(began); took < 12*time.Minute { // in fake time
 			s.t.Errorf("the deployment took %s, less than two stop delays", took)
 		}
-		s.ctl("service", "scale", "app_web=1", "--timeout", "5s").expect(s.t, ExitTimeout, "it keeps serving")
-		s.ctl("service", "update", "-d", "app_web", "--label-add", "skep.stop.delay=11m").expect(s.t, ExitOK)
-		s.ctl("service", "wait", "app_web").expect(s.t, ExitOK)
+		s.ctl("service", "scale", "app_web=1", "--timeout", "5s").expect(s.t, command.ExitTimeout, "it keeps serving")
+		s.ctl("service", "update", "-d", "app_web", "--label-add", "skep.stop.delay=11m").expect(s.t, command.ExitOK)
+		s.ctl("service", "wait", "app_web").expect(s.t, command.ExitOK)
 	})
 }
 
@@ -39,7 +40,7 @@ func TestCommandsReturnOnceTheTasksHaveEnded(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
 		leaves := func(want int, r result) {
 			s.t.Helper()
-			if r.expect(s.t, ExitOK); s.runningTasks() != want {
+			if r.expect(s.t, command.ExitOK); s.runningTasks() != want {
 				s.t.Errorf("%d tasks run, want %d:\n%s", s.runningTasks(), want, r.errs)
 			}
 		}
@@ -55,26 +56,26 @@ func TestCommandsReturnOnceTheTasksHaveEnded(t *testing.T) {
 
 func TestScaleDownDoesNotWaitForADownNode(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
-		s.ctl("service", "create", "db", "--image", "lingering", "--constraint", "node.hostname==w1").expect(s.t, ExitOK)
+		s.ctl("service", "create", "db", "--image", "lingering", "--constraint", "node.hostname==w1").expect(s.t, command.ExitOK)
 		s.Machine("w1").Kill()
-		s.ctl("service", "scale", "db=0").expect(s.t, ExitOK, "a task may still run on node w1, which is down")
+		s.ctl("service", "scale", "db=0").expect(s.t, command.ExitOK, "a task may still run on node w1, which is down")
 	})
 }
 
 func TestForcedDrainEndsAStopDelay(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
-		s.ctl("network", "create", "back").expect(s.t, ExitOK)
+		s.ctl("network", "create", "back").expect(s.t, command.ExitOK)
 		s.ctl("service", "create", "web", "--image", "web", "--network", "back", "--label", "skep.stop.delay=1h",
-			"--constraint", "node.hostname==w1").expect(s.t, ExitOK)
-		s.ctl("service", "update", "-d", "web", "--replicas", "0", "--network-rm", "back").expect(s.t, ExitOK)
+			"--constraint", "node.hostname==w1").expect(s.t, command.ExitOK)
+		s.ctl("service", "update", "-d", "web", "--replicas", "0", "--network-rm", "back").expect(s.t, command.ExitOK)
 		s.Wait(time.Minute)
-		s.ctl("task", "explain", s.tasks("web")[0].Id).expect(s.t, ExitOK, "until its stop delay is over")
-		s.ctl("network", "rm", "back").expect(s.t, ExitError, "is in use by task")
-		s.ctl("node", "drain", "w1", "--wait", "--timeout", "5s").expect(s.t, ExitTimeout, "it keeps serving for 1h")
+		s.ctl("task", "explain", s.tasks("web")[0].Id).expect(s.t, command.ExitOK, "until its stop delay is over")
+		s.ctl("network", "rm", "back").expect(s.t, command.ExitError, "is in use by task")
+		s.ctl("node", "drain", "w1", "--wait", "--timeout", "5s").expect(s.t, command.ExitTimeout, "it keeps serving for 1h")
 		if got := s.runningTasks(); got != 1 {
 			s.t.Fatalf("%d tasks run during the delay, want 1", got)
 		}
-		s.ctl("node", "drain", "w1", "--force", "--wait", "--timeout", "5s").expect(s.t, ExitOK)
+		s.ctl("node", "drain", "w1", "--force", "--wait", "--timeout", "5s").expect(s.t, command.ExitOK)
 		if got := s.runningTasks(); got != 0 {
 			s.t.Errorf("%d tasks run after a forced drain", got)
 		}
@@ -83,10 +84,10 @@ func TestForcedDrainEndsAStopDelay(t *testing.T) {
 
 func TestDefaultRebalanceDeadlineDoesNotCountStopDelays(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
-		s.ctl("node", "pause", "w1").expect(s.t, ExitOK)
+		s.ctl("node", "pause", "w1").expect(s.t, command.ExitOK)
 		s.ctl("service", "create", "web", "--image", "web", "--replicas", "4", "--label", "skep.stop.delay=11m").
-			expect(s.t, ExitOK)
-		s.ctl("node", "activate", "w1").expect(s.t, ExitOK)
-		s.ctl("cluster", "rebalance", "--apply").expect(s.t, ExitOK, "2/2 tasks done")
+			expect(s.t, command.ExitOK)
+		s.ctl("node", "activate", "w1").expect(s.t, command.ExitOK)
+		s.ctl("cluster", "rebalance", "--apply").expect(s.t, command.ExitOK, "2/2 tasks done")
 	})
 }

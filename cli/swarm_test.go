@@ -24,6 +24,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/cli/command"
+	"skep/cli/output"
 	"skep/internal/health/insight"
 	"skep/internal/sys/version"
 	"skep/internal/testing/inproc"
@@ -129,7 +131,7 @@ func (s *swarm) members() []*api.RaftMember {
 // after runs a function just before a delay elapses, so that a poll at that instant sees its
 // effect.
 func (s *swarm) after(d time.Duration, happen func()) {
-	time.AfterFunc(d-pollInterval/5, happen)
+	time.AfterFunc(d-command.PollInterval/5, happen)
 }
 
 func (s *swarm) locked(change func()) {
@@ -187,8 +189,8 @@ func (s *swarm) ctl(args ...string) result { return s.with(s.t.Context(), "", ar
 // with runs swarmctl with standard input.
 func (s *swarm) with(ctx context.Context, in string, args ...string) result {
 	var out, errs bytes.Buffer
-	a := newApp(Streams{In: strings.NewReader(in), Out: &out, Err: &errs}, &connection{grpc: s.conn, path: "test.sock"})
-	code := a.run(ctx, args)
+	a := command.NewApp(output.Streams{In: strings.NewReader(in), Out: &out, Err: &errs}, &command.Connection{GRPC: s.conn, Path: "test.sock"})
+	code := run(ctx, a, args)
 	return result{code, out.String(), errs.String()}
 }
 
@@ -264,7 +266,7 @@ func (c *control) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest
 	return &api.UpdateClusterResponse{Cluster: got.GetCluster()}, err
 }
 
-// newRoot makes a root certificate.
+// NewRoot makes a root certificate.
 func newRoot(t *testing.T) []byte {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/cli/command"
+	"skep/cli/monitorcmd"
 )
 
 // browse returns what the relay sends within three seconds.
-func (s *stackSwarm) browse(relay *dashboardRelay, method, url, token string) *httptest.ResponseRecorder {
+func (s *stackSwarm) browse(relay *monitorcmd.DashboardRelay, method, url, token string) *httptest.ResponseRecorder {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 3*time.Second)
 	defer cancel()
 	r, w := httptest.NewRequestWithContext(ctx, method, url, nil), httptest.NewRecorder()
@@ -21,8 +23,8 @@ func (s *stackSwarm) browse(relay *dashboardRelay, method, url, token string) *h
 	return w
 }
 
-func (s *stackSwarm) relayTo(name string) *dashboardRelay {
-	return newDashboardRelay(skep.NewDashboardPagesClient(s.Machine(name).Socket()), new(connection).errorText)
+func (s *stackSwarm) relayTo(name string) *monitorcmd.DashboardRelay {
+	return monitorcmd.NewDashboardRelay(skep.NewDashboardPagesClient(s.Machine(name).Socket()), new(command.Connection).ErrorText)
 }
 
 func TestRelayedDashboardNeedsItsOwnToken(t *testing.T) {
@@ -37,27 +39,27 @@ func TestRelayedDashboardNeedsItsOwnToken(t *testing.T) {
 		}{
 			{get, origin + "/", "", http.StatusOK, "Log in"},
 			{get, origin + "/assets/app.js", "", http.StatusOK, "logInFromLink"},
-			{get, origin + "/data/services", relay.token, http.StatusOK, "app_web"},
-			{get, origin + "/data/search?q=app_w", relay.token, http.StatusOK, "app_web"},
+			{get, origin + "/data/services", relay.Token, http.StatusOK, "app_web"},
+			{get, origin + "/data/search?q=app_w", relay.Token, http.StatusOK, "app_web"},
 			{get, origin + "/data/services", "", http.StatusUnauthorized, "swarmctl ui open"},
 			{get, origin + "/data/services", stored, http.StatusUnauthorized, "swarmctl ui open"},
-			{get, origin + "/data/logs?service=x", s.relayTo("m1").token, http.StatusUnauthorized, "swarmctl ui open"},
-			{get, "http://example.com/data/services", relay.token, http.StatusMisdirectedRequest, "host name"},
-			{http.MethodPost, origin + "/data/services", relay.token, http.StatusMethodNotAllowed, "read-only"},
+			{get, origin + "/data/logs?service=x", s.relayTo("m1").Token, http.StatusUnauthorized, "swarmctl ui open"},
+			{get, "http://example.com/data/services", relay.Token, http.StatusMisdirectedRequest, "host name"},
+			{http.MethodPost, origin + "/data/services", relay.Token, http.StatusMethodNotAllowed, "read-only"},
 			{get, origin + "/login/guess", "", http.StatusNotFound, ""},
-			{get, origin + relay.oneTimePath, "", http.StatusSeeOther, relay.loginPath()},
-			{get, origin + relay.oneTimePath, "", http.StatusGone, "already used"},
+			{get, origin + relay.OneTimePath, "", http.StatusSeeOther, relay.LoginPath()},
+			{get, origin + relay.OneTimePath, "", http.StatusGone, "already used"},
 		} {
 			if w := s.browse(relay, c.method, c.url, c.token); w.Code != c.status || !strings.Contains(w.Body.String(), c.want) {
 				s.t.Errorf("%s %s: got %d and %.300q, want %d and %q", c.method, c.url, w.Code, w.Body, c.status, c.want)
 			}
 		}
-		w := s.browse(relay, get, origin+"/data/", relay.token)
+		w := s.browse(relay, get, origin+"/data/", relay.Token)
 		if w.Header().Get("Content-Security-Policy") == "" || strings.Count(w.Body.String(), "data: ") < 2 {
 			s.t.Errorf("got no protected stream of events: %v %.300q", w.Header(), w.Body)
 		}
 		s.via = "w1"
-		s.ctl("ui", "open").expect(s.t, ExitError, "this node is a worker")
+		s.ctl("ui", "open").expect(s.t, command.ExitError, "this node is a worker")
 	})
 }
 
@@ -67,10 +69,10 @@ func TestRelayedDashboardNeedsNoLeader(t *testing.T) {
 		s.Kill("m1")
 		s.Wait(time.Minute)
 		relay := s.relayTo("m2")
-		if err := relay.check(s.t.Context()); err != nil {
+		if err := relay.Check(s.t.Context()); err != nil {
 			s.t.Fatal(err)
 		}
-		if w := s.browse(relay, http.MethodGet, "http://localhost/data/services", relay.token); !strings.Contains(w.Body.String(), "app_web") {
+		if w := s.browse(relay, http.MethodGet, "http://localhost/data/services", relay.Token); !strings.Contains(w.Body.String(), "app_web") {
 			s.t.Errorf("got %d and %.300q", w.Code, w.Body)
 		}
 	})

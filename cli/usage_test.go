@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"skep/cli/command"
+	"skep/cli/output"
 )
 
 func TestUsageErrors(t *testing.T) {
@@ -46,8 +49,8 @@ func TestUsageErrors(t *testing.T) {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
 			t.Parallel()
 			var out, errs bytes.Buffer
-			if got := Main(t.Context(), c.args, Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != ExitError {
-				t.Errorf("exit status %d, want %d", got, ExitError)
+			if got := Main(t.Context(), c.args, output.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != command.ExitError {
+				t.Errorf("exit status %d, want %d", got, command.ExitError)
 			}
 			for _, want := range c.want {
 				if !strings.Contains(errs.String(), want) {
@@ -63,7 +66,7 @@ func TestUsageErrors(t *testing.T) {
 
 func TestHelpHasEveryCommandInASection(t *testing.T) {
 	t.Parallel()
-	root := newRootCommand(newApp(Streams{}, &connection{}))
+	root := newRootCommand(command.NewApp(output.Streams{}, &command.Connection{}))
 	for _, parent := range slices.Concat(root.Commands(), []*cobra.Command{root}) {
 		for _, c := range parent.Commands() {
 			if len(parent.Groups()) > 0 && c.GroupID == "" && !c.Hidden && c.Name() != "version" {
@@ -76,7 +79,7 @@ func TestHelpHasEveryCommandInASection(t *testing.T) {
 // Help must not show Go type names or empty defaults.
 func TestHelpNamesFlagValues(t *testing.T) {
 	t.Parallel()
-	for _, command := range [][]string{
+	for _, commandLine := range [][]string{
 		{}, {"service", "create"}, {"service", "update"}, {"service", "scale"}, {"service", "wait"}, {"task", "logs"}, {"node", "update"},
 		{"cluster", "backup"}, {"cluster", "update"}, {"cluster", "join-token"}, {"cluster", "health"}, {"cluster", "rotate-ca"}, {"cluster", "unlock"}, {"cluster", "unlock-key"},
 		{"notify", "add"},
@@ -84,10 +87,10 @@ func TestHelpNamesFlagValues(t *testing.T) {
 		{"node", "ls"}, {"node", "inspect"}, {"node", "activate"}, {"node", "pause"}, {"node", "drain"}, {"node", "rm"}, {"secret", "create"}, {"config", "create"},
 		{"volume", "create"}, {"volume", "ls"}, {"volume", "inspect"}, {"volume", "update"}, {"volume", "drain"}, {"volume", "rm"},
 	} {
-		t.Run(strings.Join(command, " "), func(t *testing.T) {
+		t.Run(strings.Join(commandLine, " "), func(t *testing.T) {
 			t.Parallel()
 			var out, errs bytes.Buffer
-			if got := Main(t.Context(), append(command, "--help"), Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != ExitOK {
+			if got := Main(t.Context(), append(commandLine, "--help"), output.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); got != command.ExitOK {
 				t.Fatalf("exit status %d: %s", got, errs.String())
 			}
 			for _, forgotten := range []string{" string ", " strings ", "stringArray", "stringToString", " uint ", " int ", " duration ", "default []"} {
@@ -97,7 +100,7 @@ func TestHelpNamesFlagValues(t *testing.T) {
 					}
 				}
 			}
-			if len(command) > 1 && !strings.Contains(out.String(), "Examples:") {
+			if len(commandLine) > 1 && !strings.Contains(out.String(), "Examples:") {
 				t.Error("the command has no example")
 			}
 		})

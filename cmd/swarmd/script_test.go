@@ -16,6 +16,7 @@ import (
 
 	"skep/agent/exec/process"
 	"skep/cli"
+	"skep/cli/output"
 	"skep/examples/csi-dir/driver"
 	"skep/internal/testing/script"
 )
@@ -44,7 +45,7 @@ func TestMain(m *testing.M) {
 
 func swarmctl() {
 	ctx, stop := interruptible()
-	status := cli.Main(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
+	status := cli.Main(ctx, os.Args[1:], output.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(status)
 }

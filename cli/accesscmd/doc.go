@@ -1,0 +1,2 @@
+// Package accesscmd has the commands context, user, whoami, audit and registry.
+package accesscmd

@@ -1,0 +1,2 @@
+// Package monitorcmd has the commands events, stats, notify and ui.
+package monitorcmd
