@@ -231,7 +231,8 @@ func TestNextKeyIsStableUntilSave(t *testing.T) {
 			t.Fatalf("%s: %v", step.name, err)
 		}
 		after := next(files)
-		if same := after.private.Equal(key.private); same != step.same {
+		same := after.private.Equal(key.private)
+		if same != step.same {
 			t.Errorf("after %s: key unchanged = %v, want %v", step.name, same, step.same)
 		}
 		key = after

@@ -85,7 +85,8 @@ func TestNodeCertificateMatchesSwarmKitProfile(t *testing.T) {
 func checkCritical(t *testing.T, cert *x509.Certificate, oids ...string) {
 	t.Helper()
 	for _, ext := range cert.Extensions {
-		if want := slices.Contains(oids, ext.Id.String()); want && !ext.Critical {
+		want := slices.Contains(oids, ext.Id.String())
+		if want && !ext.Critical {
 			t.Errorf("extension %s is not critical", ext.Id)
 		}
 	}

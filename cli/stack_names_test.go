@@ -50,7 +50,8 @@ func TestPlainDependencyWaitsForTheName(t *testing.T) {
 				s.write("stack.yml", fmt.Sprintf(upstreamStack, 2, "crash", test.onFailure))
 				s.stack("deploy", "--compose", "--atomic").expect(s.t, command.ExitFailed, "Stack app was rolled back to revision 2")
 				s.expectImages("app=app:1", "front=front:1")
-				if startedAnyway := exits.Load() > 0; startedAnyway != (test.start > time.Minute) {
+				startedAnyway := exits.Load() > 0
+				if startedAnyway != (test.start > time.Minute) {
 					s.t.Errorf("front has exited %d times for lack of the name", exits.Load())
 				}
 			})

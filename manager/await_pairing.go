@@ -20,7 +20,8 @@ type pairedControl struct {
 
 func (c pairedControl) ListNodes(ctx context.Context, r *api.ListNodesRequest) (*api.ListNodesResponse, error) {
 	response, err := c.ControlServer.ListNodes(ctx, r)
-	if ambiguous := len(r.GetFilters().GetNames()) == 1 && len(response.GetNodes()) > 1; !ambiguous {
+	ambiguous := len(r.GetFilters().GetNames()) == 1 && len(response.GetNodes()) > 1
+	if !ambiguous {
 		return response, err
 	}
 	if err := c.m.awaitPairing(ctx); err != nil {

@@ -235,7 +235,8 @@ func TestLearnerDigestsDoNotCount(t *testing.T) {
 		g.apply(t, 1, digestInterval, 10, 0, 3)
 		<-time.After(2 * tieBreakTimeout) // fake time
 		for i, want := range []bool{true, false, false, true} {
-			if stopped := len(g.ended[i]) > 0; stopped != want {
+			stopped := len(g.ended[i]) > 0
+			if stopped != want {
 				t.Errorf("manager %d stopped: %t, want %t", i, stopped, want)
 			}
 		}

@@ -281,7 +281,8 @@ func TestEveryServiceIsRegistered(t *testing.T) {
 		for i := range file.Services().Len() {
 			name := string(file.Services().Get(i).FullName())
 			onlyOnSocket := name == "skep.v1.Backup" || name == "skep.v1.Local" || name == "skep.v1.DashboardPages"
-			if want := !onlyOnSocket; remote[name] != want {
+			want := !onlyOnSocket
+			if remote[name] != want {
 				t.Errorf("%s is offered to other nodes: %t, want %t", name, remote[name], want)
 			}
 		}

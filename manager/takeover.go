@@ -67,7 +67,8 @@ func mixedTuning(t raft.Tuning) raft.Tuning {
 // managers: replicas that started from different Docker snapshots encode objects differently.
 func (m *Manager) compareState(index uint64, state func() *store.Snapshot) {
 	// Mixed lags while the log is replayed, so it only saves other managers the look at the state.
-	if possible := m.cfg.Takeover || m.Mixed(); possible && takeover.Mixed(state()) {
+	possible := m.cfg.Takeover || m.Mixed()
+	if possible && takeover.Mixed(state()) {
 		return
 	}
 	m.divergence.capture(index, state)
@@ -97,7 +98,8 @@ func (m *Manager) checkJoin(ctx context.Context, conn grpc.ClientConnInterface) 
 // certificate, even that of a node it just demoted, and then keeps a voter that never answers.
 func refuseIfDemoted(ctx context.Context, conn grpc.ClientConnInterface, dial func(addr string) (*grpc.ClientConn, error), nodeID string) error {
 	// A Docker manager answers from its own store, which on a follower may not have the demotion yet.
-	if isDocker := status.Code(requireSkepManager(ctx, conn)) == codes.FailedPrecondition; isDocker {
+	isDocker := status.Code(requireSkepManager(ctx, conn)) == codes.FailedPrecondition
+	if isDocker {
 		leader, err := findLeader(ctx, conn)
 		if err != nil {
 			return err

@@ -31,7 +31,8 @@ func TestAssignmentDigestCoversEveryTaskField(t *testing.T) {
 		for i := range fields.Len() {
 			field, changed := fields.Get(i), proto.CloneOf(task)
 			c.of(changed).Set(field, c.of(full).Get(field))
-			if counts := sum(changed) != sum(task); counts == c.ignored[field.Name()] {
+			counts := sum(changed) != sum(task)
+			if counts == c.ignored[field.Name()] {
 				t.Errorf("%s affects the digest: %v", field.FullName(), counts)
 			}
 		}

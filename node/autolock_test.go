@@ -183,7 +183,8 @@ func (l *lockable) settled(t *testing.T, key ca.UnlockKey, pause func()) {
 func opens(image *vfs.Mem, key ca.UnlockKey) error {
 	files := ca.NewFiles(image, lockCerts)
 	is, err := files.LockState()
-	if locked := errors.Is(err, ca.ErrLocked); locked != !key.IsZero() {
+	locked := errors.Is(err, ca.ErrLocked)
+	if locked != !key.IsZero() {
 		return fmt.Errorf("locked = %t (%+v, %w)", locked, is, err)
 	}
 	if !key.IsZero() {
@@ -367,10 +368,12 @@ func TestUnlockKeyChangeSurvivesPowerLoss(t *testing.T) {
 			}
 			// Only keys that were stored in plaintext are replaced.
 			wasPlaintext := step.old.IsZero()
-			if replaced := *before.Current != *after.Current; replaced != wasPlaintext {
+			replaced := *before.Current != *after.Current
+			if replaced != wasPlaintext {
 				t.Errorf("%s: the log has a new key: %t, want %t", step.name, replaced, wasPlaintext)
 			}
-			if renewed := !bytes.Equal(cert, l.identity.Certificate().PEM()); renewed != wasPlaintext {
+			renewed := !bytes.Equal(cert, l.identity.Certificate().PEM())
+			if renewed != wasPlaintext {
 				t.Errorf("%s: the node has a new key: %t, want %t", step.name, renewed, wasPlaintext)
 			}
 		}

@@ -67,7 +67,8 @@ func TestLeaderlessManagerAcceptsRecentlyPromotedPeer(t *testing.T) {
 		srv := &server{cfg: Config{Authorizer: NewMembers(s.store, org), Now: time.Now, Leadership: &term{leader: test.leader}}}
 		m := &method{full: "raft", service: api.Raft_ServiceDesc.ServiceName, roles: []string{ca.ManagerOU}}
 		_, err := srv.authorize(Identity{NodeID: test.node, Org: org, Roles: []string{ca.ManagerOU}, NotBefore: test.from}, m)
-		if accepted := err == nil; accepted != test.accepted || !accepted && model.KindOf(err) != model.Denied {
+		accepted := err == nil
+		if accepted != test.accepted || !accepted && model.KindOf(err) != model.Denied {
 			t.Errorf("%s: received %t (%v), want %t", name, accepted, err, test.accepted)
 		}
 	}

@@ -28,7 +28,8 @@ func (s *server) awaitRenewal(ctx context.Context) {
 }
 
 func (s *server) calledByDemotedEngine(ctx context.Context) bool {
-	if runsSwarmd := len(metadata.ValueFromIncomingContext(ctx, ca.VersionMetadata)) > 0; runsSwarmd {
+	runsSwarmd := len(metadata.ValueFromIncomingContext(ctx, ca.VersionMetadata)) > 0
+	if runsSwarmd {
 		return false
 	}
 	id, err := s.identify(ctx)

@@ -99,7 +99,8 @@ func TestUserIsCarriedToTheLeader(t *testing.T) {
 		before := handlers.calls.Load()
 		control := api.NewControlClient(rights.Conn{ClientConnInterface: test.conn})
 		_, err := control.RemoveService(rights.With(t.Context(), test.user), &api.RemoveServiceRequest{})
-		if ran := handlers.calls.Load() > before; status.Code(err) != test.want || ran != (err == nil) {
+		ran := handlers.calls.Load() > before
+		if status.Code(err) != test.want || ran != (err == nil) {
 			t.Errorf("%s: got %v, want %v; the handler ran: %t", test.name, err, test.want, ran)
 		}
 		if guarded := len(guard) > 0; guarded != test.guarded {

@@ -81,7 +81,8 @@ func newClusterUpdateCommand(a *command.App) *cobra.Command {
 		if c.Flags().Changed("encryption") {
 			fmt.Fprintln(a.Err, "The machines change over pair by pair. 'swarmctl network check' shows which pairs are encrypted.")
 		}
-		if is := updated.GetSpec().GetEncryptionConfig().GetAutoLockManagers(); is && (!was || f.rotateUnlockKey) {
+		is := updated.GetSpec().GetEncryptionConfig().GetAutoLockManagers()
+		if is && (!was || f.rotateUnlockKey) {
 			return printUnlockKey(c.Context(), a, false)
 		}
 		return nil

@@ -94,7 +94,8 @@ func TestParseFileRef(t *testing.T) {
 		{"password,mode=0", fileRef{}},
 	} {
 		got, err := parseFileRef(c.in)
-		if refused := c.want.name == ""; refused != (err != nil) || !refused && got != c.want {
+		refused := c.want.name == ""
+		if refused != (err != nil) || !refused && got != c.want {
 			t.Errorf("%q: got %+v, %v; want %+v", c.in, got, err, c.want)
 		}
 	}

@@ -76,7 +76,8 @@ func hasNewImage(u *skep.ImageUpdate) bool { return u.NewDigest != "" && u.Rejec
 // shortImageOf returns the image without its digest, unless it has no tag.
 func shortImageOf(u *skep.ImageUpdate) string {
 	name, digest, pinned := strings.Cut(u.Image, "@")
-	if hasTag := strings.Contains(name[strings.LastIndex(name, "/")+1:], ":"); pinned && !hasTag {
+	hasTag := strings.Contains(name[strings.LastIndex(name, "/")+1:], ":")
+	if pinned && !hasTag {
 		return fmt.Sprintf("%s@%.19s", name, digest)
 	}
 	return name

@@ -52,7 +52,8 @@ func ExpandProjectFlags(root *cobra.Command, args []string) []string {
 			}
 		}
 		hasValue := strings.Contains(flag, "=") || short != "--" && flag != short
-		if isSwitch := flag == "-n" || flag == "--no-resolve"; !hasValue && !isSwitch {
+		isSwitch := flag == "-n" || flag == "--no-resolve"
+		if !hasValue && !isSwitch {
 			i++
 		}
 	}

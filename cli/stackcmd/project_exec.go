@@ -49,7 +49,8 @@ func (f *commandFlags) streams(c *output.Console) *skep.TaskStreams {
 	if null, _ := os.Stat(os.DevNull); os.SameFile(input, null) {
 		streams.Stdin = false
 	}
-	if wanted := f.tty && !f.noTTY; wanted && output.IsTerminal(in) && output.IsTerminal(c.Out) {
+	wanted := f.tty && !f.noTTY
+	if wanted && output.IsTerminal(in) && output.IsTerminal(c.Out) {
 		streams.Terminal = servicecmd.TerminalSize(c)
 	}
 	return streams

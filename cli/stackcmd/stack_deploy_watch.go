@@ -192,7 +192,8 @@ func (w *deployWatch) announce(ctx context.Context, id string) error {
 func progressOf(d *skep.StackDeploy) output.Step {
 	var s output.Step
 	for _, service := range d.Services {
-		if unwatched := service.Written && service.Id == ""; unwatched {
+		unwatched := service.Written && service.Id == ""
+		if unwatched {
 			continue
 		}
 		s.Parts, s.All = append(s.Parts, partOf(service)), s.All+1

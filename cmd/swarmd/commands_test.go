@@ -29,7 +29,8 @@ import (
 // alive PID… asserts that the processes are running.
 func alive(ts *testscript.TestScript, neg bool, args []string) {
 	for _, pid := range pids(ts, args) {
-		if r := runs(pid); r == neg {
+		r := runs(pid)
+		if r == neg {
 			ts.Fatalf("process %d runs: %t, want %t", pid, r, !neg)
 		}
 	}
@@ -61,7 +62,8 @@ func get(ts *testscript.TestScript, neg bool, args []string) {
 		defer answer.Body.Close()
 		_, err = io.Copy(ts.Stdout(), answer.Body)
 	}
-	if failed := err != nil; failed != neg {
+	failed := err != nil
+	if failed != neg {
 		ts.Fatalf("get %s: %v", args[0], err)
 	}
 }

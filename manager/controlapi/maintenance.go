@@ -227,7 +227,8 @@ func markBatch(tx *store.Tx, moves []scheduler.Move, deadline func(*api.Service)
 		}
 		active := t.GetDesiredState() == api.TaskState_RUNNING && !model.Terminal(t.GetStatus().GetState())
 		endsDelay := state.Withdrawn(t) && deadline(svc).IsZero()
-		if alreadyMoving := move.Target != "" && state.Moving(t); alreadyMoving || (!active && !endsDelay) {
+		alreadyMoving := move.Target != "" && state.Moving(t)
+		if alreadyMoving || (!active && !endsDelay) {
 			continue
 		}
 		if size += proto.Size(t); written > 0 && (written == maxTasksPerTx || size > maxTaskBytesPerTx) {

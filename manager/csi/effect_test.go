@@ -212,7 +212,8 @@ func TestEffectKeyDependsOnNodeAndDriverID(t *testing.T) {
 			t.Fatalf("%s: no driver operation was planned", step.name)
 		}
 		_, op := effects[len(effects)-1].Key()
-		if other := op != last; other != step.other {
+		other := op != last
+		if other != step.other {
 			t.Errorf("%s: other work is %v, want %v", step.name, other, step.other)
 		}
 		last = op

@@ -34,7 +34,8 @@ func TestTasksOfRestartedEngineAreMarked(t *testing.T) {
 			if _, err := session.Recv(); err != nil {
 				c.Fatal(err)
 			}
-			if marked := !state.ReconnectedAt(c.task(tc.id)).IsZero(); marked != tc.marked {
+			marked := !state.ReconnectedAt(c.task(tc.id)).IsZero()
+			if marked != tc.marked {
 				c.Errorf("%s: marked is %v, want %v", tc.id, marked, tc.marked)
 			}
 		}

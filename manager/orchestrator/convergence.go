@@ -242,7 +242,8 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 		}
 		return
 	}
-	if keptPastUpdate := model.Disconnected(last) && !model.Updating(c.svc); c.outdated(last) && !keptPastUpdate {
+	keptPastUpdate := model.Disconnected(last) && !model.Updating(c.svc)
+	if c.outdated(last) && !keptPastUpdate {
 		return // an update will replace it
 	}
 	crashes := crashSeriesOf(c.svc, tasks)

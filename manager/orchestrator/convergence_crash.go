@@ -43,7 +43,8 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 	var s crashSeries
 	next := last
 	for _, t := range slices.Backward(tasks) {
-		if beforeGap := state.Crashes(next) > state.Crashes(t)+1; beforeGap && s.latest != nil {
+		beforeGap := state.Crashes(next) > state.Crashes(t)+1
+		if beforeGap && s.latest != nil {
 			break // the reaper keeps the first failure, which says nothing about how long the recent tasks last
 		}
 		inherited := next != t && state.Crashes(next) > 0

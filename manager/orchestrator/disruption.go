@@ -183,7 +183,8 @@ func (d *disruption) preparesFirst(m departure) bool {
 		return true
 	}
 	// The other node would create an empty volume while the data is still in use, and before a record says that it is left behind.
-	if hasLocalData := len(d.claims.Homes(d.s, m.task)) > 0; hasLocalData {
+	hasLocalData := len(d.claims.Homes(d.s, m.task)) > 0
+	if hasLocalData {
 		return false
 	}
 	return shouldReplace(d.svc, m.task, nil) && !d.irreplaceable(m.task) && !d.tiedToNode(d.svc, m.task)

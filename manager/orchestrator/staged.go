@@ -67,7 +67,8 @@ func (p *planner) prepared(t *api.Task) bool {
 
 // stopForStaged stops the old task of a slot whose staged task is prepared.
 func (p *planner) stopForStaged(s *slot) {
-	if isRestart := model.TasksOfSameGeneration(s.newest(), s.oldest()); isRestart {
+	isRestart := model.TasksOfSameGeneration(s.newest(), s.oldest())
+	if isRestart {
 		p.stopDirectly(s.oldest(), stopFirstReason(s.svc))
 		return
 	}

@@ -101,7 +101,8 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 		running := inService(t, p.nodeOf(t)) && !silent(p.nodeOf(t))
 		end := endingOf(svc, t).kind
 		finished := occupies(t) && (end == endFinished || end == endRoutine)
-		if works := running || finished; !works || p.outdated(svc, t) {
+		works := running || finished
+		if !works || p.outdated(svc, t) {
 			continue
 		}
 		if end := p.past(model.StateChangedAt(t)).Add(period); running && end.After(p.env.Now) {

@@ -283,7 +283,8 @@ func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 			if !slices.Equal(member.watermarks, test.watermarks) || len(member.got) != test.taken {
 				t.Errorf("got %q with %d messages, want %q with %d", member.watermarks, len(member.got), test.watermarks, test.taken)
 			}
-			if answered := len(stream.had) == 1 && stream.had[0].GetIndex() == 9; answered != (test.watermarks != nil) {
+			answered := len(stream.had) == 1 && stream.had[0].GetIndex() == 9
+			if answered != (test.watermarks != nil) {
 				t.Errorf("answered %v", stream.had)
 			}
 		})
@@ -455,7 +456,8 @@ func TestIncompleteSnapshotIsRejected(t *testing.T) {
 			if codeOf(err) != test.code || stream.done != (test.code == codes.OK) {
 				t.Errorf("%v, done %v", err, stream.done)
 			}
-			if committed := len(member.whole) == 1; committed != stream.done || committed && string(member.whole[0]) != test.whole {
+			committed := len(member.whole) == 1
+			if committed != stream.done || committed && string(member.whole[0]) != test.whole {
 				t.Errorf("taken: %q", member.whole)
 			}
 		})

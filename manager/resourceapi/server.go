@@ -62,7 +62,8 @@ func (s *Server) AttachNetwork(ctx context.Context, r *api.AttachNetworkRequest)
 				Networks: []*api.NetworkAttachmentConfig{config},
 			},
 		}
-		if ofTask := hostsettings.Attachment(tx.Snapshot, attachment); !ofTask && !n.GetSpec().GetAttachable() {
+		ofTask := hostsettings.Attachment(tx.Snapshot, attachment)
+		if !ofTask && !n.GetSpec().GetAttachable() {
 			return model.Errorf(model.Denied,
 				"network %.80q is not attachable: standalone containers need a network created with --attachable",
 				n.GetSpec().GetAnnotations().GetName())

@@ -109,7 +109,8 @@ func storm(s *swarm, r *rand.Rand) {
 	}
 	members := s.raft.ids()
 	for n := range s.store.Read().Nodes.All() {
-		if manager := n.GetRole() == api.NodeRole_MANAGER; n.GetRole() != n.GetSpec().GetDesiredRole() || manager != slices.Contains(members, n.GetId()) {
+		manager := n.GetRole() == api.NodeRole_MANAGER
+		if n.GetRole() != n.GetSpec().GetDesiredRole() || manager != slices.Contains(members, n.GetId()) {
 			s.t.Errorf("node %s has role %v, desired %v; raft members: %v", n.GetId(), n.GetRole(), n.GetSpec().GetDesiredRole(), members)
 		}
 	}

@@ -65,7 +65,8 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 			dirty(key{data: dataKey{op: stopOnNode, id: prev.GetNodeId()}})
 		}
 		// Room on one node can end the wait for a container on another: the task no longer goes just anywhere.
-		if mayFreeRoom := holds(prev) && !unchanged; !mayFreeRoom {
+		mayFreeRoom := holds(prev) && !unchanged
+		if !mayFreeRoom {
 			return
 		}
 	case store.KindNode:

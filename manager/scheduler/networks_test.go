@@ -40,7 +40,8 @@ func TestNodesNeedTheDriversOfATasksNetworks(t *testing.T) {
 			attach(t, c, "t", container(), test.drivers)
 			c.Settle(t)
 			got := c.Tasks()[0]
-			if want := test.err == ""; (got.GetNodeId() == "n") != want || got.GetStatus().GetErr() != test.err {
+			want := test.err == ""
+			if (got.GetNodeId() == "n") != want || got.GetStatus().GetErr() != test.err {
 				t.Errorf("%s, drivers %v: got node %q, error %q, want error %q", test.node, test.drivers, got.GetNodeId(), got.GetStatus().GetErr(), test.err)
 			}
 		})

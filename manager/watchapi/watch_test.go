@@ -287,7 +287,8 @@ func TestResumeFromUnappliedVersionUsesReadBarrier(t *testing.T) {
 				}})
 				to := &stream{ctx: t.Context()}
 				err := server.Watch(&api.WatchRequest{ResumeFrom: &api.Version{Index: 7}}, to)
-				if live := len(to.lines) > 0; live != answers || model.KindOf(err) != model.Unavailable {
+				live := len(to.lines) > 0
+				if live != answers || model.KindOf(err) != model.Unavailable {
 					t.Errorf("live %v, ended with %v; want live %v, and Unavailable", live, err, answers)
 				}
 			})

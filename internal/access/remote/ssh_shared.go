@@ -40,7 +40,8 @@ func (s *Shared) Open(ctx context.Context, server Server, notices io.Writer) (Se
 		return server, nil
 	}
 	config := server.sshConfig(ctx)
-	if canShare := isSet(config, "controlmaster"); !canShare {
+	canShare := isSet(config, "controlmaster")
+	if !canShare {
 		return server, nil
 	}
 	if s.dir == "" {

@@ -80,7 +80,8 @@ func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *ske
 	reply := &skep.NodeBackupReply{StagedPaths: map[string]string{}}
 	for _, d := range toExchange(r.Data) {
 		// The leader cannot see folders, and a restore under another name must replace nothing.
-		if renamed := d.Snapshot != nil && d.Snapshot.Name != d.Name; renamed && d.Path != "" && hasData(d.Path) {
+		renamed := d.Snapshot != nil && d.Snapshot.Name != d.Name
+		if renamed && d.Path != "" && hasData(d.Path) {
 			return nil, lasting(ctx, d, errors.New("it exists already: choose another name with --as"))
 		}
 		s, err := w.stageOf(ctx, r.RestoreId, d, true)

@@ -58,7 +58,8 @@ func (e *noRoomError) Error() string {
 // forRollback returns the error with the advice for a rollback, which cannot choose another node.
 func (e *noRoomError) forRollback(d *skep.NodeData) error {
 	advice := "make room, or leave it as it is with --except " + escape.Argument(d.Name)
-	if isSmall := e.needed < spareBytes+units.MiB; isSmall { // leaving it out would not help
+	isSmall := e.needed < spareBytes+units.MiB
+	if isSmall { // leaving it out would not help
 		advice = "make room, because " + units.BytesSize(spareBytes) + " must stay free; --except NAME leaves a large volume or folder as it is"
 	}
 	return &noRoomError{needed: e.needed, free: e.free, advice: advice}

@@ -45,7 +45,8 @@ func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep
 	for _, d := range r.Data {
 		p := &piece{NodeData: d, subject: restic.Subject{DataID: d.Id, Name: cmp.Or(r.OutputName, d.Name), Hostname: r.Hostname, Mark: r.Mark}}
 		pieces = append(pieces, p)
-		if onlyOutput := d.Name == r.OutputName; onlyOutput || w.find(ctx, p) {
+		onlyOutput := d.Name == r.OutputName
+		if onlyOutput || w.find(ctx, p) {
 			present = append(present, p)
 		}
 	}
@@ -82,7 +83,8 @@ func (w *Worker) find(ctx context.Context, p *piece) bool {
 	if p.err != nil {
 		return false
 	}
-	if isVolume := p.Path == ""; isVolume {
+	isVolume := p.Path == ""
+	if isVolume {
 		p.err = checkVolumeID(p.path, p.VolumeId)
 	}
 	return p.err == nil

@@ -31,7 +31,8 @@ func TestCommands(t *testing.T) {
 		f.run(time.Hour, "data")
 		f.expectResult("")
 		for _, b := range coverage.Status(f.Store.Read(), time.Now()) {
-			if saved := b.SavedAt != nil; saved != (b.Name == "output:db" || b.Name == coverage.StateName) {
+			saved := b.SavedAt != nil
+			if saved != (b.Name == "output:db" || b.Name == coverage.StateName) {
 				f.t.Errorf("got the status %v", b)
 			}
 		}

@@ -127,7 +127,8 @@ func TestRuns(t *testing.T) {
 				f.t.Errorf("got the steps %q", steps)
 			}
 			for _, b := range coverage.Status(f.Store.Read(), time.Now()) {
-				if saved := b.SavedAt != nil; saved != slices.Contains(strings.Fields(c.forgets), b.Id) {
+				saved := b.SavedAt != nil
+				if saved != slices.Contains(strings.Fields(c.forgets), b.Id) {
 					f.t.Errorf("got the status %v", b)
 				}
 			}
@@ -269,7 +270,8 @@ func TestConfigure(t *testing.T) {
 			c.arrange(f)
 			r := f.configure()
 			says := strings.Contains(strings.Join(r.Failures, ""), c.failure) && strings.Contains(strings.Join(r.Warnings, ""), c.warning)
-			if stored := f.plan() != nil; !says || stored != (c.failure == "") {
+			stored := f.plan() != nil
+			if !says || stored != (c.failure == "") {
 				f.t.Errorf("got %v, and the plan %v", r, f.plan())
 			}
 		})

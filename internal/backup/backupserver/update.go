@@ -135,7 +135,8 @@ func (l *Leader) BackUpForDeploy(ctx context.Context, b coverage.DeployBackup) (
 	if err != nil {
 		return coverage.DeployBackupResult{}, err
 	}
-	if wasAskedFor := !b.ByDefault && b.Pass == skep.UpdateBackup_ONLY; wasAskedFor && result.Failure != "" {
+	wasAskedFor := !b.ByDefault && b.Pass == skep.UpdateBackup_ONLY
+	if wasAskedFor && result.Failure != "" {
 		return coverage.DeployBackupResult{}, refusal(result.Failure)
 	}
 	return result, nil

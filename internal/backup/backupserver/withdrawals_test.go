@@ -148,7 +148,8 @@ func TestRestoreAppliesLaterWithdrawals(t *testing.T) {
 			c.change(f)
 			f.pass(promised)
 			restored := f.expectWithdrawn(saved, c.want...).Read()
-			if lacks := withdrawals.CredentialsOf(restored).Lacks(withdrawals.CredentialsOf(saved), time.Now()); lacks != (c.want != nil) {
+			lacks := withdrawals.CredentialsOf(restored).Lacks(withdrawals.CredentialsOf(saved), time.Now())
+			if lacks != (c.want != nil) {
 				f.t.Errorf("the restored swarm lacks a credential: %t", lacks)
 			}
 			f.expectSteps()

@@ -53,7 +53,8 @@ func TestResultOfRelease04BelongsToTheOutput(t *testing.T) {
 		})
 	}
 	for _, b := range coverage.Status(s.Store.Read(), time.Now()) {
-		if saved := b.SavedAt != nil; saved != (b.Name == "output:db") || (b.CoveredBy != "") != (b.Name == "data") {
+		saved := b.SavedAt != nil
+		if saved != (b.Name == "output:db") || (b.CoveredBy != "") != (b.Name == "data") {
 			t.Errorf("got %v", b)
 		}
 	}

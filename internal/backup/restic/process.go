@@ -169,7 +169,8 @@ func (r Repository) runOnce(ctx context.Context, c call) error {
 	})
 	stalled := err != nil && errors.Is(context.Cause(running), ErrStalled)
 	crashed := cmd.ProcessState.ExitCode() == exitCrashed
-	if interrupted := ctx.Err() != nil || stalled || crashed; interrupted && cmd.Process != nil && c.args[0] != "unlock" {
+	interrupted := ctx.Err() != nil || stalled || crashed
+	if interrupted && cmd.Process != nil && c.args[0] != "unlock" {
 		r.unlockAfterInterrupt(ctx)
 	}
 	unread := messages.readFailure(r.BackupRepository)
@@ -197,7 +198,8 @@ func (r Repository) result(ctx context.Context, p program, c call, messages *mes
 				return err
 			}
 			failure := messages.failure(r.BackupRepository, exit.ExitCode(), ctx.Err())
-			if interrupted := exit.ExitCode() != exitFailed || ctx.Err() != nil; interrupted {
+			interrupted := exit.ExitCode() != exitFailed || ctx.Err() != nil
+			if interrupted {
 				return failure // restic then also fails to load an intact snapshot
 			}
 			return messages.reads.markUnloadable(failure)

@@ -25,7 +25,8 @@ func TestSystemProgramMustOpenCurrentRepositories(t *testing.T) {
 		fakeProgram(t, version, `[ "$2" = init ] || { echo "Fatal: unsupported repository version" >&2; exit 1; }`)
 		_, openErr := r.Probe(t.Context())
 		for _, err := range []error{r.Create(t.Context()), openErr} {
-			if refused := err != nil && strings.Contains(err.Error(), "need 0.14 or later"); refused != tooOld {
+			refused := err != nil && strings.Contains(err.Error(), "need 0.14 or later")
+			if refused != tooOld {
 				t.Errorf("%s: got %v", version, err)
 			}
 		}

@@ -25,7 +25,8 @@ func (p *planner) nameExcluded() {
 		home, _ := p.s.Nodes.Get(c.NodeId)
 		folder := &coverage.Item{NodeData: &skep.NodeData{Name: c.Volume}, Node: home}
 		isLost := model.NodeLost(home) && p.stillThere([]*coverage.Item{folder}) == nil
-		if outOfReach := at >= 0 || isLost; !outOfReach || !p.awaitsExcluded(index, c) {
+		outOfReach := at >= 0 || isLost
+		if !outOfReach || !p.awaitsExcluded(index, c) {
 			continue
 		}
 		node := "the nodes that may run the service"

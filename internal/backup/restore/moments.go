@@ -80,7 +80,8 @@ func (p *planner) warnOfRestOfStack() {
 		if !partlyRestored || !keepsLaterData {
 			continue
 		}
-		if hasBackup := len(p.series(i.Name, i.Id)) > 0; !hasBackup {
+		hasBackup := len(p.series(i.Name, i.Id)) > 0
+		if !hasBackup {
 			continue
 		}
 		delete(stacks, stack)

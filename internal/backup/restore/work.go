@@ -56,7 +56,8 @@ func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.Volu
 func (rs *Restorer) clean(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
 	if undoable(s, r) {
 		reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_UNDO)
-		if refused := err != nil && transfer.Lasting(err); !refused { // an older swarmd refuses too
+		refused := err != nil && transfer.Lasting(err)
+		if !refused { // an older swarmd refuses too
 			return func(r *skep.VolumeRestore) {
 				r.AbandonedCopies = false
 				r.Replaced = reply.GetReplaced() // what could not be put back, because the volume is gone

@@ -110,7 +110,8 @@ func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
 		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
 		isSame := mark.GetGeneration() == generation(c.Claim)
 		hasForked := mark.GetGeneration() > generation(c.Claim) && c.Claim.UsedInDoubt
-		if rivals := isSame || hasForked; !rivals || !isCurrent(mark) {
+		rivals := isSame || hasForked
+		if !rivals || !isCurrent(mark) {
 			continue
 		}
 		machine := x.Successor(s, n)

@@ -65,7 +65,8 @@ func RestoredImageOf(s *store.Snapshot, svc *api.Service, t *api.Task) *skep.Res
 		return nil
 	}
 	inFiles := labels[state.StackImageLabel]
-	if isChosen := inFiles != restored.ImageInFiles && state.IsPulled(inFiles); isChosen {
+	isChosen := inFiles != restored.ImageInFiles && state.IsPulled(inFiles)
+	if isChosen {
 		return nil
 	}
 	return restored
@@ -126,7 +127,8 @@ func (x *Index) awaitedImage(s *store.Snapshot, t *api.Task) string {
 // or nil. t must not start with an image from a restored state until it does.
 func (x *Index) SilentImageWitness(s *store.Snapshot, svc *api.Service, t *api.Task) *api.Node {
 	for _, n := range x.imageWitnesses(s, svc, t) {
-		if couldRun := fit.Available(n) && model.Suits(n, t.GetSpec()); couldRun && !x.Reports(n) {
+		couldRun := fit.Available(n) && model.Suits(n, t.GetSpec())
+		if couldRun && !x.Reports(n) {
 			return n
 		}
 	}
@@ -234,7 +236,8 @@ func laterImageIn(u *skep.ImageUse, restored *skep.RestoredImage, taskImage stri
 // is a previous image of the same service, provided that earlier has no tag either.
 func PulledImage(u *skep.ImageUse, earlier string) string {
 	name := cmp.Or(u.Tag, u.Repository)
-	if hasNoTag := strings.HasPrefix(earlier, repositoryOf(earlier)+"@"); hasNoTag {
+	hasNoTag := strings.HasPrefix(earlier, repositoryOf(earlier)+"@")
+	if hasNoTag {
 		name = cmp.Or(name, repositoryOf(earlier))
 	}
 	if name == "" || len(u.Digests) == 0 || u.MayBeLocal {
@@ -280,7 +283,8 @@ func (x *Index) IsSettled(s *store.Snapshot, restored *skep.RestoredImage) bool 
 // hasRunSince reports whether t has run in the restored swarm. The status of a task from the backup proves nothing.
 func (x *Index) hasRunSince(t *api.Task, restored *skep.RestoredImage) bool {
 	status := t.GetStatus().GetState()
-	if isNew := t.GetMeta().GetCreatedAt().AsTime().After(restored.RestoredAt.AsTime()); isNew {
+	isNew := t.GetMeta().GetCreatedAt().AsTime().After(restored.RestoredAt.AsTime())
+	if isNew {
 		return status == api.TaskState_RUNNING || status == api.TaskState_COMPLETE
 	}
 	i := x.Inventory(t.GetNodeId())

@@ -154,7 +154,8 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 		}
 		return
 	}
-	if unclaimed := own == nil || from.State == Discarded; unclaimed && justPlaced(t) {
+	unclaimed := own == nil || from.State == Discarded
+	if unclaimed && justPlaced(t) {
 		from = x.expected(s, svc, t, m)
 	}
 
@@ -190,7 +191,8 @@ func (x *Index) staysOn(s *store.Snapshot, t *api.Task, m Mount, c Copy) bool {
 		return false
 	}
 	svc, _ := s.Services.Get(t.GetServiceId())
-	if policyChooses := justPlaced(t) && choseLeaveBehind(svc); c.State == Ambiguous && !policyChooses {
+	policyChooses := justPlaced(t) && choseLeaveBehind(svc)
+	if c.State == Ambiguous && !policyChooses {
 		return true
 	}
 	return !c.State.Contradicted() || !x.startsOrRuns(s, t, m)

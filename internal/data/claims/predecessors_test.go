@@ -60,7 +60,8 @@ func TestOnlyItsOwnServiceSupersedesAPredecessorFromOutside(t *testing.T) {
 		{"tools", "hub:1@new", false},
 	} {
 		s := storeWithImages(t, report, map[string]string{c.key: c.image}, false)
-		if superseded := len(NewIndex(s).ComposePredecessors(s, "shop-outside")[0].Digests) == 0; superseded != c.want {
+		superseded := len(NewIndex(s).ComposePredecessors(s, "shop-outside")[0].Digests) == 0
+		if superseded != c.want {
 			t.Errorf("with %s for %s: superseded is %t", c.image, c.key, superseded)
 		}
 	}

@@ -37,7 +37,8 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 	c := x.CopyOf(s, claim)
 
 	inDoubt := InDoubt(claim) || c.State == Outdated
-	if laterCopy := m.Generation > generation(claim); laterCopy && inDoubt {
+	laterCopy := m.Generation > generation(claim)
+	if laterCopy && inDoubt {
 		return x.followLaterMark(s, c, n, m, rebuilt)
 	}
 	if c.Node == n || m.Generation == generation(claim) {

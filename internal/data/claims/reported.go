@@ -180,7 +180,8 @@ func (x *Index) settled(s *store.Snapshot) []*skep.VolumeClaim {
 			continue
 		}
 		next := rejoinedAs(s, h)
-		if noLaterCopy := allHeard || !FromBackup(c); noLaterCopy {
+		noLaterCopy := allHeard || !FromBackup(c)
+		if noLaterCopy {
 			next.Doubt, next.UsedInDoubt = skep.VolumeClaim_NONE, false
 			put = append(put, next)
 		} else if h.rejoined() {

@@ -43,7 +43,8 @@ func (x *Index) AwaitedMachine(s *store.Snapshot, t *api.Task) *UnheardMachine {
 	// The task may go to any node. One that has not reported may have its data, or an outdated copy of it.
 	for _, n := range x.NodesWithInventory(s) {
 		i := x.Inventory(n.GetId())
-		if unheard := i.Restored && i.Report == nil; unheard && canStart(s, n, t) && !hasHomeOn(homes, n) {
+		unheard := i.Restored && i.Report == nil
+		if unheard && canStart(s, n, t) && !hasHomeOn(homes, n) {
 			return &UnheardMachine{Engine: n}
 		}
 	}

@@ -18,7 +18,8 @@ func (s *swarm) orderDirectStop() {
 
 func (s *swarm) expectAgentTold(want bool) {
 	s.t.Helper()
-	if told := state.DesiredOnAgent(s.task("old")) == api.TaskState_SHUTDOWN; told != want {
+	told := state.DesiredOnAgent(s.task("old")) == api.TaskState_SHUTDOWN
+	if told != want {
 		s.t.Errorf("the agent is told: %v, want %v", told, want)
 	}
 }

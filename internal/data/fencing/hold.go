@@ -47,7 +47,8 @@ func holdIsOver(s *store.Snapshot, t *api.Task) bool {
 		return true
 	}
 	return slices.ContainsFunc(restOfSlot(s, t), func(other *api.Task) bool {
-		if isEarlier := model.ByCreation(other, t) < 0; isEarlier {
+		isEarlier := model.ByCreation(other, t) < 0
+		if isEarlier {
 			return isLive(other)
 		}
 		if state.StopOf(other).Code == state.StopNodeDown {

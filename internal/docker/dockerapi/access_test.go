@@ -97,11 +97,13 @@ func TestEveryRoleAgainstEveryRoute(t *testing.T) {
 			w, before := httptest.NewRecorder(), reported
 			r := httptest.NewRequest(method, "/v1.44"+path+"?until=1", nil)
 			client{handler: handler}.as(role.caller).handler.ServeHTTP(w, r)
-			if denied := w.Code == http.StatusForbidden; denied == role.may(request) || denied != (reported > before) {
+			denied := w.Code == http.StatusForbidden
+			if denied == role.may(request) || denied != (reported > before) {
 				t.Errorf("%s sends %s: got %d %s and %d reports", role.caller.Name, request, w.Code, w.Body, reported-before)
 			}
 		}
-		if reached := engineCalls.Swap(0) > 0; reached == role.caller.Restricted() {
+		reached := engineCalls.Swap(0) > 0
+		if reached == role.caller.Restricted() {
 			t.Errorf("%s reached the engine: %t", role.caller.Name, reached)
 		}
 	}

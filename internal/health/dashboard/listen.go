@@ -89,7 +89,8 @@ func (l *Listener) loadCertificate() error {
 // currentCertificate rereads the files for each connection, so that a renewal needs no restart.
 func (l *Listener) currentCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	err := l.loadCertificate()
-	if reported := l.reloadFailed.Swap(err != nil); err != nil && !reported {
+	reported := l.reloadFailed.Swap(err != nil)
+	if err != nil && !reported {
 		l.log.WarnContext(hello.Context(), "the dashboard keeps its previous certificate", slog.Any("error", err))
 	}
 	return l.certificate.Load(), nil

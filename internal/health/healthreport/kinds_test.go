@@ -753,7 +753,8 @@ func TestEveryKindStartsWorsensAndEnds(t *testing.T) {
 			if !ok {
 				t.Fatal("the kind needs a row in courses")
 			}
-			if canWorsen := kind.Worst() > kind.Severity(); canWorsen != (c.worsen.do != nil) {
+			canWorsen := kind.Worst() > kind.Severity()
+			if canWorsen != (c.worsen.do != nil) {
 				t.Fatalf("the row must have the step worsen if and only if the kind can get worse, which is %t", canWorsen)
 			}
 			w := newWorld(t)

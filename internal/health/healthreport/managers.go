@@ -102,7 +102,8 @@ func (h *check) reportUnreachable(m *manager) {
 	if h.present >= h.response.Quorum { // a demotion needs the quorum
 		f.next += "; " + h.ifLost(f.about)
 	}
-	if isRefused := m.Version != "" && featuregate.CheckRollingUpgrade(m.name(), m.Version) != nil; isRefused {
+	isRefused := m.Version != "" && featuregate.CheckRollingUpgrade(m.name(), m.Version) != nil
+	if isRefused {
 		f.why = fmt.Sprintf("it runs Skep %s, which is too old to run beside the leader", m.Version)
 		f.next = "install the leader's release on " + f.about.name + ", and restart swarmd there"
 	}

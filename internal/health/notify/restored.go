@@ -39,7 +39,8 @@ func editEach(ctx context.Context, st *store.Store, edit func(*store.Tx, *skep.S
 // withOrigin returns messages as a receiver gets them: marked if they may come from a copy of the swarm.
 func withOrigin(s *store.Snapshot, to *skep.StoredReceiver, messages batch) batch {
 	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
-	if resumed := plan != nil && !plan.GetSchedule().GetSuspended(); resumed || !to.Restored {
+	resumed := plan != nil && !plan.GetSchedule().GetSuspended()
+	if resumed || !to.Restored {
 		return messages
 	}
 	marked := make(batch, len(messages))

@@ -23,7 +23,8 @@ func TestScheduledJobs(t *testing.T) {
 	}
 	c, g := New(cluster.Store), gauges{}
 	c.measureSchedules(&g, cluster.Store.Read())
-	if changing := c.measureServices(&g, cluster.Store.Read()); !changing {
+	changing := c.measureServices(&g, cluster.Store.Read())
+	if !changing {
 		t.Error("the metrics are not refreshed during a run")
 	}
 	c.latest.Store(&g)

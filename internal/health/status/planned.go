@@ -24,7 +24,8 @@ func waitsAsPlanned(now time.Time, s *store.Snapshot, svc *api.Service) bool {
 		if model.Disconnected(t) || claims.AwaitsDisk(t) {
 			return false
 		}
-		if isBlocked := t.GetStatus().GetState() <= api.TaskState_ASSIGNED && t.GetStatus().GetErr() != ""; !isBlocked {
+		isBlocked := t.GetStatus().GetState() <= api.TaskState_ASSIGNED && t.GetStatus().GetErr() != ""
+		if !isBlocked {
 			continue
 		}
 		if !claims.InTransfer(s, t) && !awaitsPredecessor(now, s, t) {

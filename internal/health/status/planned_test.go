@@ -37,7 +37,8 @@ func TestTaskThatAPlannedStopBlocksIsNoOutage(t *testing.T) {
 				t.Fatalf("no task is blocked: %v", got)
 			}
 			got := status.Service(cluster.Now(), s, svc)
-			if progresses := got.State == skep.ServiceConvergence_PROGRESSING; progresses != c.planned || got.Down == c.planned {
+			progresses := got.State == skep.ServiceConvergence_PROGRESSING
+			if progresses != c.planned || got.Down == c.planned {
 				t.Errorf("got %v", got)
 			}
 		})

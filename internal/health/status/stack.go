@@ -68,7 +68,8 @@ func urgency(c *skep.ServiceConvergence) int {
 	if c.Stopped {
 		return -1
 	}
-	if idle := c.State == skep.ServiceConvergence_CONVERGED && c.Running+c.Restarting == 0 && c.Reason == ""; idle {
+	idle := c.State == skep.ServiceConvergence_CONVERGED && c.Running+c.Restarting == 0 && c.Reason == ""
+	if idle {
 		return -2
 	}
 	order := []skep.ServiceConvergence_State{

@@ -161,7 +161,8 @@ func TestTagsOfTheNodes(t *testing.T) {
 		if choices[0].Reason == HandBuilt {
 			got = choices[0].OnNode.ImageId
 		}
-		if unused := choices[0].Unused != nil; got != c.want || unused != c.wantUnused {
+		unused := choices[0].Unused != nil
+		if got != c.want || unused != c.wantUnused {
 			t.Errorf("%s: got %s and an unused tag: %t, want %s and %t", name, got, unused, c.want, c.wantUnused)
 		}
 	}

@@ -78,7 +78,8 @@ func (f *Follower) followEvents(ctx context.Context) error {
 			if event.Type == events.ImageEventType {
 				f.Tags.Outdate()
 			}
-			if isNew := event.TimeNano >= began.UnixNano(); isNew {
+			isNew := event.TimeNano >= began.UnixNano()
+			if isNew {
 				f.logFailure(ctx, olderenginenode.Follow(ctx, f.Engine, event))
 				f.Disk.RecordImage(ctx, event, containerdStore)
 				f.Images.RecordStart(ctx, event, containerdStore)

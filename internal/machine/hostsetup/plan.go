@@ -90,7 +90,8 @@ func Plan(h Host, o Options) ([]Step, error) {
 			return nil, err
 		}
 	}
-	if needsNft := o.Firewall || o.Encryption; needsNft && !h.nft {
+	needsNft := o.Firewall || o.Encryption
+	if needsNft && !h.nft {
 		steps = append(steps, installNftables())
 	}
 	if o.Encryption && h.noWireGuard {

@@ -55,7 +55,8 @@ func act(
 			if err != nil {
 				return err
 			}
-			if isVolume := !filepath.IsAbs(v.Name); isVolume && !r.LastPass { // a folder is put in place by plain renames
+			isVolume := !filepath.IsAbs(v.Name)
+			if isVolume && !r.LastPass { // a folder is put in place by plain renames
 				if err := checkExchange(stage); err != nil {
 					return err
 				}

@@ -332,7 +332,8 @@ func TestKeyHasOneOwner(t *testing.T) {
 		}
 		for _, m := range w.read().Machines {
 			wantRival := m.Name() != "a" && m.Name() != c.wantOwner
-			if hasRival := m.rival != nil; hasRival != wantRival {
+			hasRival := m.rival != nil
+			if hasRival != wantRival {
 				t.Errorf("%s: %s has a rival: %t, want %t", name, m.Name(), hasRival, wantRival)
 			}
 		}

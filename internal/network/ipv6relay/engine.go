@@ -68,7 +68,8 @@ func (p *process) inspect(ctx context.Context, id string) error {
 	if len(t.ports) == 0 {
 		return nil
 	}
-	if mayLackIPv6 := p.listenErr != nil; mayLackIPv6 && !c.State.Running {
+	mayLackIPv6 := p.listenErr != nil
+	if mayLackIPv6 && !c.State.Running {
 		return nil
 	}
 	p.tasks[id] = t

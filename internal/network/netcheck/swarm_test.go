@@ -126,7 +126,8 @@ func (s *swarm) converse(ctx context.Context, m pair.Machine) func(*skep.Manager
 				return nil, err
 			}
 		}
-		if timedOut := s.deliver(id, step, message.GetProbe().GetProbes()); timedOut {
+		timedOut := s.deliver(id, step, message.GetProbe().GetProbes())
+		if timedOut {
 			select {
 			case <-time.After(netchecknode.SendTime):
 			case <-ctx.Done():

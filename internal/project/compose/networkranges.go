@@ -113,7 +113,8 @@ func (b bridgeSubnets) lostBy(written netip.Prefix) (lostRange, bool) {
 
 func (t *translator) warnOfLostRange(lost lostRange, bridge *externalBridge) {
 	remedy := bridge.steps()
-	if isGatewayOnly := lost.subnet.IsValid() && lost.written.IsSingleIP(); isGatewayOnly {
+	isGatewayOnly := lost.subnet.IsValid() && lost.written.IsSingleIP()
+	if isGatewayOnly {
 		remedy += "; also widen the range to " + lost.subnet.String() + ", because a port on loopback is not reached from the gateway"
 	}
 	if _, lacking := t.networks.Local(state.DefaultBridge); lacking != "" {

@@ -31,7 +31,8 @@ func (s serviceTranslator) translateHealthCheck() {
 		h.StartPeriod = new(spec.Duration(DefaultStartPeriod))
 	}
 	replicas := valueOr(cmp.Or(s.Scale, s.Deploy.Replicas), 1)
-	if resolvesOwnNames := cmp.Or(s.Deploy.Mode, "replicated") == "replicated" && replicas <= 1; resolvesOwnNames {
+	resolvesOwnNames := cmp.Or(s.Deploy.Mode, "replicated") == "replicated" && replicas <= 1
+	if resolvesOwnNames {
 		return
 	}
 	for _, name := range []string{s.Name, s.ContainerName} {

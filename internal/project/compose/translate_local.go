@@ -172,7 +172,8 @@ func (s serviceTranslator) joinLocalNetworks(local map[string]*state.NetworkDefi
 			continue
 		}
 		n := s.localNetwork(key, definition)
-		if isPrimary := i == 0; isPrimary {
+		isPrimary := i == 0
+		if isPrimary {
 			n.MACAddress = cmp.Or(n.MACAddress, s.MacAddress)
 			s.MacAddress = ""
 		}

@@ -90,7 +90,8 @@ func (m *machine) reclaimAddress(ctx context.Context, t *api.Task, taken *skep.L
 		return
 	}
 	m.noteObstacle(ctx, t, "")
-	if awaitsRestart := t.GetDesiredState() == api.TaskState_READY && !fit.Staged(t); awaitsRestart {
+	awaitsRestart := t.GetDesiredState() == api.TaskState_READY && !fit.Staged(t)
+	if awaitsRestart {
 		return // the holder's replacement might not wait that long
 	}
 	m.write(ctx, func(tx *store.Tx) error {

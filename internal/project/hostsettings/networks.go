@@ -159,7 +159,8 @@ func (server *NetworkServer) RemoveLocalNetworks(ctx context.Context, r *skep.Re
 		removal := &skep.NetworkRemoval{Stack: r.Stack, UsedByServices: networksUsedOn(s, m.Engine.GetId())}
 		request := &skep.NodeHostRequest{Step: &skep.NodeHostRequest_RemoveNetworks{RemoveNetworks: removal}}
 		reply, err := send(ctx, server.Ask, m, request, surveyTimeout)
-		if createsNone := model.KindOf(err) == model.Unimplemented; err != nil && !createsNone {
+		createsNone := model.KindOf(err) == model.Unimplemented
+		if err != nil && !createsNone {
 			response.FailedNodes = append(response.FailedNodes, node)
 		}
 		for _, n := range reply.GetRemovedNetworks() {

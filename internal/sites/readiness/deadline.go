@@ -64,7 +64,8 @@ func (c candidate) isStarting(w state.Wait, r reading) bool {
 // withDeadline runs the timer of a wait.
 func (c candidate) withDeadline(w state.Wait, r reading, now time.Time) state.Wait {
 	timer := timerOf(w)
-	if clockSetBack := w.Since.After(now); clockSetBack || c.resumed(w, now) {
+	clockSetBack := w.Since.After(now)
+	if clockSetBack || c.resumed(w, now) {
 		timer = verdict.Timer{Start: verdict.Clock{Since: now}}
 		w.Late = false
 	}

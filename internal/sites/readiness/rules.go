@@ -94,7 +94,8 @@ func (c candidate) untilConfirmed(w state.Wait, r reading, now time.Time) state.
 	cannotTell := r.silence >= verdict.SilenceLimit && !r.stalled
 	clockSetBack := now.Before(model.StateChangedAt(c.task))
 	over := clockSetBack || verdict.Reached(w.Deadline, now)
-	if confirmed := over && (r.sockets != nil || cannotTell); !confirmed && c.overlaps() {
+	confirmed := over && (r.sockets != nil || cannotTell)
+	if !confirmed && c.overlaps() {
 		ready.Deadline = w.Deadline
 	}
 	return ready

@@ -224,7 +224,8 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 			limit = maxHeldInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
-		if onlyMetered := x.metered && isReady(x.task) && !state.WaitOf(x.task).Data; onlyMetered {
+		onlyMetered := x.metered && isReady(x.task) && !state.WaitOf(x.task).Data
+		if onlyMetered {
 			x.due = now.Add(maxHeldInterval)
 		}
 		if left := time.Until(state.WaitOf(x.task).Deadline); unconfirmed(x.task) && left > 0 {
@@ -292,7 +293,8 @@ func (w *Watcher) record(ctx context.Context, x *watch, all map[string]*watch) {
 	err := w.Store.Update(ctx, func(tx *store.Tx) error {
 		stored, _ := tx.Tasks.Get(x.task.GetId())
 		c, wait := candidateOf(tx.Snapshot, stored), state.WaitOf(stored)
-		if stale := wait.For != state.WaitOf(x.task).For; stale || c.service == nil || !started(stored) || wait.EndedByLeader() {
+		stale := wait.For != state.WaitOf(x.task).For
+		if stale || c.service == nil || !started(stored) || wait.EndedByLeader() {
 			return nil
 		}
 		if t := c.after(r, tx.Now()); !proto.Equal(t, stored) {

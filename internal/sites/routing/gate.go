@@ -100,7 +100,8 @@ func (l Labels) answerWith(name string, status int) {
 // WaitAt is [Labels.Hold] for requests that must not connect before a gate is open.
 func (l Labels) WaitAt(g *Gate) {
 	middlewares := slices.Repeat([]string{g.name("pause")}, pauses)
-	if usesH2C := l.IgnoresDialTimeout(); !usesH2C { // a retry can turn an answer over HTTP/2 into an empty 200
+	usesH2C := l.IgnoresDialTimeout()
+	if !usesH2C { // a retry can turn an answer over HTTP/2 into an empty 200
 		middlewares = append(middlewares, l.addRetry(g.serviceID))
 	}
 	l.wait(g.serviceID, append(middlewares, g.name("gate"))...)

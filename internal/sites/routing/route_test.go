@@ -327,7 +327,8 @@ func TestHeldRouteHasNoTaskUntilItsRelease(t *testing.T) {
 		digests[routing.Digest(s.Store.Read(), s.Now())] = true
 		svc, _ := s.Store.Read().Services.Get("web")
 		gate := routing.Of(s.Store.Read(), svc, s.Now()).Gate
-		if open := gate != nil && gate.Open; open != waits || len(digests) != 3 {
+		open := gate != nil && gate.Open
+		if open != waits || len(digests) != 3 {
 			t.Errorf("got the gate %v and %d digests", gate, len(digests))
 		}
 	}

@@ -113,7 +113,8 @@ func (s settings) sites() []Site {
 	for _, name := range slices.Sorted(maps.Keys(routers)) {
 		for _, m := range matchesOf(routers[name]["rule"]) {
 			host, path := strings.ToLower(m.host), m.path
-			if ownedByTraefik := strings.HasSuffix(routers[name]["service"], "@internal"); ownedByTraefik && path != "/" {
+			ownedByTraefik := strings.HasSuffix(routers[name]["service"], "@internal")
+			if ownedByTraefik && path != "/" {
 				continue // its dashboard has no page at the usual prefixes
 			}
 			site, known := byHost[host]

@@ -69,7 +69,8 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 	if !state.FromCompose(spec) || spec.GetReplicated().GetReplicas() != 1 {
 		return nil
 	}
-	if pollsTooRarely := ProxyLag(s) > verdict.RouteLimit; pollsTooRarely {
+	pollsTooRarely := ProxyLag(s) > verdict.RouteLimit
+	if pollsTooRarely {
 		return nil
 	}
 	svc, checked := ServiceOf(s, stored)

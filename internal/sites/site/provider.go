@@ -36,7 +36,8 @@ func newProvider(s *store.Snapshot, proxy *api.Service, sees Viewer, services []
 	}
 	p.optionsKnown = p.options.enables("providers")
 	onLocalNetwork := len(state.LocalNetworksOf(proxy.GetSpec().GetTask())) > 0 // where only the docker provider can route
-	if readsContainers := p.name() == "" && (p.optionsKnown || onLocalNetwork); readsContainers {
+	readsContainers := p.name() == "" && (p.optionsKnown || onLocalNetwork)
+	if readsContainers {
 		p.Proxy, p.optionsKnown = Proxy{}, false
 	}
 	for _, svc := range services {

@@ -67,7 +67,8 @@ func (m *Markers) Run(ctx context.Context) error {
 		snapshot := changes.Resync()
 		watches = markerWatches(snapshot, watches)
 		var again <-chan time.Time
-		if stored := m.record(ctx, snapshot, watches); !stored || len(watches) > 0 {
+		stored := m.record(ctx, snapshot, watches)
+		if !stored || len(watches) > 0 {
 			again = time.After(minMarkerInterval)
 		}
 		for _, w := range watches {
@@ -112,7 +113,8 @@ func markerWatches(s *store.Snapshot, earlier map[string]*markerWatch) map[strin
 }
 
 func needsCheck(m *site.Marker) bool {
-	if released := !model.Wanted(m.Task.GetDesiredState()) && !state.Withdrawn(m.Task); released {
+	released := !model.Wanted(m.Task.GetDesiredState()) && !state.Withdrawn(m.Task)
+	if released {
 		return false
 	}
 	result := state.RouteCheckOf(m.Task).For(m.Host).State

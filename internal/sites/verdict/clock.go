@@ -10,7 +10,8 @@ type Clock struct {
 
 // Set starts, pauses or resumes the clock. A pause keeps the time that has passed.
 func (c *Clock) Set(now time.Time, runs bool) {
-	if setBack := c.Since.After(now); setBack {
+	setBack := c.Since.After(now)
+	if setBack {
 		*c = Clock{}
 	}
 	switch {

@@ -117,7 +117,8 @@ func (d *Deployment) predecessors(service *skep.StackService) []holder {
 		for _, h := range d.holders[want.name] {
 			// A migration runs beside the service whose data it changes, also if that one is renamed.
 			migrates := oneShot && !h.job && !want.port
-			if onlyRead := want.readOnly && h.readOnly; !onlyRead && !migrates {
+			onlyRead := want.readOnly && h.readOnly
+			if !onlyRead && !migrates {
 				found = append(found, h)
 			}
 		}

@@ -222,7 +222,8 @@ func (d *Deployment) reviewHostSettings(ctx context.Context, s *store.Snapshot, 
 		return nil
 	}
 	fitting, obstacles := d.hostNodes(s, spec)
-	if isUnplaced := !model.IsGlobal(spec) && pin.Node(spec.Task) == ""; isUnplaced && len(fitting) > 1 && len(state.LocalNetworksOf(spec.Task)) > 0 {
+	isUnplaced := !model.IsGlobal(spec) && pin.Node(spec.Task) == ""
+	if isUnplaced && len(fitting) > 1 && len(state.LocalNetworksOf(spec.Task)) > 0 {
 		return constraintNeeded(fitting)
 	}
 	switch {

@@ -35,7 +35,8 @@ func TestWhenAServiceGetsItsLiveFile(t *testing.T) {
 		}
 		deployed := f.MustApply(stacktest.ConfigPart("app_users", step.content), part).Services[0].Spec
 		next := &api.Task{NodeId: "a", Spec: deployed.Task, ServiceAnnotations: deployed.Annotations}
-		if isLive := len(copiedfiles.OfferedTo(f.Store.Read(), next)) > 0; isLive != step.isLive {
+		isLive := len(copiedfiles.OfferedTo(f.Store.Read(), next)) > 0
+		if isLive != step.isLive {
 			t.Errorf("after %s: the next task has the live file: %v", step.name, isLive)
 		}
 	}

@@ -22,7 +22,8 @@ func (d *Deployment) SkipsOneShot(s *skep.StackService) bool {
 	old, exists := snapshot.Services.Named(name)
 	note := "it is not created again, because that would run it"
 	if exists {
-		if sameKindOfJob := job && model.ModeName(old.Spec) == model.ModeName(s.Spec); sameKindOfJob {
+		sameKindOfJob := job && model.ModeName(old.Spec) == model.ModeName(s.Spec)
+		if sameKindOfJob {
 			return false
 		}
 		if !d.owns(old.GetSpec().GetAnnotations()) || runsAgain(snapshot, old) {

@@ -53,7 +53,8 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 	}
 	obstacle := overlapObstacle(s, spec, image)
 
-	if keepsOrder := old != nil && before != state.OrderAutomatic; keepsOrder {
+	keepsOrder := old != nil && before != state.OrderAutomatic
+	if keepsOrder {
 		isNews := before == "" && obstacle == "" && !sameTasks
 		if isNews {
 			notes = append(notes, keptOrderNote)

@@ -166,7 +166,8 @@ func TestApplicationBehindASiteGetsOneNote(t *testing.T) {
 			if i == 2 {
 				want = c.notes
 			}
-			if repeated := i%2 == 1; got != want || repeated && change.Action != skep.StackChange_NONE {
+			repeated := i%2 == 1
+			if got != want || repeated && change.Action != skep.StackChange_NONE {
 				t.Errorf("%s, deploy %d: got %v", name, i+1, change)
 			}
 		}

@@ -184,7 +184,8 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	if change.Action == skep.StackChange_NONE {
 		change.Fields, change.Rerun = nil, false
 	}
-	if repeats := change.Action == skep.StackChange_RETRY || change.Rerun; repeats && !model.Job(spec) { // any update reruns a job
+	repeats := change.Action == skep.StackChange_RETRY || change.Rerun
+	if repeats && !model.Job(spec) { // any update reruns a job
 		model.Restart(spec)
 	}
 	return spec, change, nil
@@ -225,7 +226,8 @@ func sortPorts(spec *api.ServiceSpec) {
 
 // merge copies into spec what a deployment keeps of old, and returns the fields that still differ.
 func (d *Deployment) merge(s *store.Snapshot, old, spec *api.ServiceSpec) []*skep.FieldChange {
-	if recreates := spec.Task.ForceUpdate > old.GetTask().GetForceUpdate() && !d.Options.Rollback; !recreates {
+	recreates := spec.Task.ForceUpdate > old.GetTask().GetForceUpdate() && !d.Options.Rollback
+	if !recreates {
 		spec.Task.ForceUpdate = old.GetTask().GetForceUpdate()
 	}
 	spec.Annotations.Indices = old.GetAnnotations().GetIndices()

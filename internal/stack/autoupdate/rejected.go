@@ -100,7 +100,8 @@ func failedTasks(s *store.Snapshot, d *skep.StackDeploy) (tasks []*api.Task) {
 		for t := range s.TasksOf(deployed.Id) {
 			created := t.GetMeta().GetCreatedAt().AsTime()
 			isOfDeploy := !created.Before(d.StartedAt.AsTime()) && created.Before(d.Deadline.AsTime())
-			if neverServed := model.RanAt(t).IsZero(); isOfDeploy && neverServed {
+			neverServed := model.RanAt(t).IsZero()
+			if isOfDeploy && neverServed {
 				tasks = append(tasks, t)
 			}
 		}
@@ -145,7 +146,8 @@ func rolledBack(s *store.Snapshot, stack string) (left []*skep.RejectedImage) {
 		}
 		var digests []string
 		for _, service := range content.GetServices() {
-			if outlastsRollback := service.AwaitedToComplete && !model.Job(service.Spec); !outlastsRollback {
+			outlastsRollback := service.AwaitedToComplete && !model.Job(service.Spec)
+			if !outlastsRollback {
 				digests = append(digests, digestIn(service.GetSpec()))
 			}
 		}

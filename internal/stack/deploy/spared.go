@@ -150,7 +150,8 @@ func (r *Run) unproven(s *service) bool {
 	if !s.onProbation() || s.sparedStatus == nil || r.hurried() {
 		return false
 	}
-	if oldTaskFinishesJob := r.stopping[s.Name].Grace > 0; oldTaskFinishesJob {
+	oldTaskFinishesJob := r.stopping[s.Name].Grace > 0
+	if oldTaskFinishesJob {
 		return false
 	}
 	return !s.Resumed || s.sparedStatus.State != skep.ServiceConvergence_CONVERGED

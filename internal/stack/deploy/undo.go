@@ -116,7 +116,8 @@ func PlanUndo(files Files, points []*skep.ReturnPoint, current map[string]*api.S
 	}
 	for _, p := range points {
 		now := current[p.Service].GetSpec()
-		if alreadyRemoved := now == nil && p.Spec == nil; alreadyRemoved {
+		alreadyRemoved := now == nil && p.Spec == nil
+		if alreadyRemoved {
 			continue
 		}
 		switch {

@@ -53,7 +53,8 @@ func New(from *store.Snapshot, now time.Time) *Run {
 	s.Close = func() { stop(); leader.Close() }
 	for t := range from.Tasks.All() {
 		_, exists := from.Services.Get(t.ServiceId)
-		if removed := t.ServiceId != "" && !exists; removed && s.followed[t.ServiceId] == nil {
+		removed := t.ServiceId != "" && !exists
+		if removed && s.followed[t.ServiceId] == nil {
 			s.Follow(t.ServiceId, false) // its tasks are about to release their volumes and ports
 		}
 	}

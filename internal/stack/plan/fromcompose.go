@@ -37,7 +37,8 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		if lookup.MountsSource(lookup.MountsOf(old.GetSpec().GetTask()), m.Source) {
 			continue
 		}
-		if startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source); !startsEmpty {
+		startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source)
+		if !startsEmpty {
 			continue
 		}
 		for n := range s.Before.Nodes.All() {

@@ -115,7 +115,8 @@ func TestASmallAnonymousVolumeOfAComposeProjectIsCarriedOver(t *testing.T) {
 
 		// A swarmd of 0.12.0 cannot do that.
 		_, err := prepareVolumes(t, f, imageDB(), model.Errorf(model.Unimplemented, "upgrade it"))
-		if refused := strings.Contains(fmt.Sprint(err), "upgrade it; to deploy without them, add --accept-loss"); refused == unwritten {
+		refused := strings.Contains(fmt.Sprint(err), "upgrade it; to deploy without them, add --accept-loss")
+		if refused == unwritten {
 			t.Errorf("unwritten %v: got %v", unwritten, err)
 		}
 	}

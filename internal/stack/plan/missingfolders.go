@@ -137,7 +137,8 @@ func (d *dryDeployment) createdFolderWarnings(service string) (warnings []string
 // image can resolve.
 func ownerAdvice(user, folder string) string {
 	uid, _, _ := strings.Cut(user, ":")
-	if isNumeric := strings.Trim(user, "0123456789:") == ""; !isNumeric || uid == "" || uid == "0" {
+	isNumeric := strings.Trim(user, "0123456789:") == ""
+	if !isNumeric || uid == "" || uid == "0" {
 		return ""
 	}
 	return fmt.Sprintf(" that belongs to root; to let the service write to it, run 'chown %s %s' as root there", user, escape.Argument(folder))

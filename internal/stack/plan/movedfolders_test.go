@@ -49,7 +49,8 @@ func TestFolderThatWasMovedUnderATask(t *testing.T) {
 			hasLoss := slices.ContainsFunc(plan.Losses, func(l *skep.StackLoss) bool {
 				return l.Name == "app_web:/storage" && strings.Contains(l.Message, "/srv/shop/storage was moved to /srv/shop.old/storage")
 			})
-			if warns := strings.Contains(plan.String(), "swarmctl volume restore /srv/shop/storage"); warns != c.isDeleted {
+			warns := strings.Contains(plan.String(), "swarmctl volume restore /srv/shop/storage")
+			if warns != c.isDeleted {
 				t.Errorf("it names the restore: %t, in %v", warns, plan)
 			}
 			restarts := plan.Changes[0].Rerun && len(plan.Changes[0].Replaced) == 1

@@ -40,7 +40,8 @@ func TestOnlyTheSameSettingsSuggestARenamedFolder(t *testing.T) {
 				t.Fatal(err)
 			}
 			plan := f.MustPlan(imageDB(uninspected, c.edit))
-			if twin := strings.Contains(plan.String(), "already run as the stack wiki"); twin != c.twin || len(plan.Problems) > 0 {
+			twin := strings.Contains(plan.String(), "already run as the stack wiki")
+			if twin != c.twin || len(plan.Problems) > 0 {
 				t.Errorf("got the plan %v", plan)
 			}
 		})

@@ -254,7 +254,8 @@ func expectCodeLabel(t *testing.T, f stacktest.Fixture, want bool) {
 	t.Helper()
 	m := lookup.MountsOf(deployedDatabase(f).Spec.Task)[0]
 	hasLabel := m.GetVolumeOptions().GetLabels()[imagevolume.CodeLabel] != ""
-	if isCode := claims.IsCode(f.Store.Read(), "app_db", m); isCode != want || hasLabel != want {
+	isCode := claims.IsCode(f.Store.Read(), "app_db", m)
+	if isCode != want || hasLabel != want {
 		t.Errorf("the path is code: %v, and its volume has the label: %v; want %v", isCode, hasLabel, want)
 	}
 }

@@ -50,7 +50,8 @@ func TestRenamedFolderOfAStack(t *testing.T) {
 		setStopped(t, f, "shop_db", test.stopped)
 		answerAboutFolders(f, test.old, test.renamed, test.links)
 		losses := f.MustPlan(stacktest.ServicePart(folderUser(test.service, newFolder))).Losses
-		if refused := len(losses) == 1 && strings.Contains(losses[0].Message, "'swarmctl -p shop up'"); refused != test.refused || len(losses) > 1 {
+		refused := len(losses) == 1 && strings.Contains(losses[0].Message, "'swarmctl -p shop up'")
+		if refused != test.refused || len(losses) > 1 {
 			t.Errorf("%s: got %v", name, losses)
 		}
 	}
@@ -101,7 +102,8 @@ func TestSameFolderUnderAnotherProjectName(t *testing.T) {
 			container.Mounts = append(container.Mounts, &api.Mount{Type: api.Mount_VOLUME, Source: "app_settings", Target: "/settings"})
 		}
 		losses := f.MustPlan(stacktest.ServicePart(db)).Losses
-		if refused := len(losses) == 1 && strings.Contains(losses[0].Message, "'swarmctl -p live up'"); refused != test.refused || len(losses) > 1 {
+		refused := len(losses) == 1 && strings.Contains(losses[0].Message, "'swarmctl -p live up'")
+		if refused != test.refused || len(losses) > 1 {
 			t.Errorf("%s: got %v", name, losses)
 		}
 	}

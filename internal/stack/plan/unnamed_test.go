@@ -365,7 +365,8 @@ func TestAnAbsoluteFolderHoldsItsService(t *testing.T) {
 				t.Error("the same files plan a change")
 			}
 			items := coverage.Items(s)
-			if undecided := len(items) == 1 && items[0].Exempt() == "" && items[0].Obstacle != ""; undecided != c.held {
+			undecided := len(items) == 1 && items[0].Exempt() == "" && items[0].Obstacle != ""
+			if undecided != c.held {
 				t.Errorf("a backup has the items %v", items)
 			}
 			if err := f.Store.Update(t.Context(), func(tx *store.Tx) error { return tx.Delete(deployedDatabase(f)) }); err != nil {

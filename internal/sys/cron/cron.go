@@ -33,7 +33,8 @@ type Schedule struct {
 // Zone returns the time zone of an IANA name. "" is UTC.
 func Zone(name string) (*time.Location, error) {
 	zone, err := time.LoadLocation(cmp.Or(name, "UTC"))
-	if dependsOnHost := name == "Local" || name == "localtime"; err != nil || dependsOnHost {
+	dependsOnHost := name == "Local" || name == "localtime"
+	if err != nil || dependsOnHost {
 		return nil, errors.New("must be a time zone such as Europe/Berlin or UTC")
 	}
 	return zone, nil

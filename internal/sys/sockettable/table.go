@@ -30,7 +30,8 @@ func Listeners(net fs.FS, table string, visit func(netip.AddrPort) error) error 
 		if len(fields) < 4 {
 			break
 		}
-		if isConnection := strings.HasPrefix(table, "tcp") && fields[3] != tcpListen; isConnection {
+		isConnection := strings.HasPrefix(table, "tcp") && fields[3] != tcpListen
+		if isConnection {
 			break
 		}
 		address, err := parseSocket(fields[1])

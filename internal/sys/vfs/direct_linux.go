@@ -28,7 +28,8 @@ func (f osFile) setDirect(want bool) {
 	}
 	_ = conn.Control(func(fd uintptr) {
 		flags, err := unix.FcntlInt(fd, unix.F_GETFL, 0)
-		if is := flags&unix.O_DIRECT != 0; err == nil && is != want {
+		is := flags&unix.O_DIRECT != 0
+		if err == nil && is != want {
 			_, _ = unix.FcntlInt(fd, unix.F_SETFL, flags^unix.O_DIRECT)
 		}
 	})

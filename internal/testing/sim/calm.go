@@ -106,7 +106,8 @@ func (w *world) recordDrainMove(s *store.Snapshot, svc *api.Service, t *api.Task
 	}
 	for _, o := range earlier {
 		leaves := o.GetSlot() > 0 && live(o) && runs(o) && drained(nodeOf(s, o))
-		if updated := w.outdated(svc, o, nil) && hasCurrentVersion(svc, t); leaves && !updated {
+		updated := w.outdated(svc, o, nil) && hasCurrentVersion(svc, t)
+		if leaves && !updated {
 			w.recordOf(t).drainedFrom, w.recordOf(t).drainedUnder = o.GetId(), svc.GetSpecVersion().GetIndex()
 			return true
 		}

@@ -99,7 +99,8 @@ func (w *world) checkStopDelay(before, after *store.Snapshot, t *api.Task) {
 	}
 	due := min(w.dueDelay(before, t), w.dueDelay(after, t))
 	waited := w.Now().Sub(record.unwantedAt)
-	if told := !model.Wanted(state.DesiredOnNode(t)); told && waited < due-time.Millisecond {
+	told := !model.Wanted(state.DesiredOnNode(t))
+	if told && waited < due-time.Millisecond {
 		w.fail("task %s was stopped %s after it left the API, but its stop delay is %s", t.GetId(), waited, due)
 	}
 }

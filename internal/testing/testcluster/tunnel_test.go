@@ -276,7 +276,8 @@ func TestOneUserGetsHalfOfTheSessionsThroughAllManagers(t *testing.T) {
 		for i := range nodelinknode.MaxSessions/2 + 1 {
 			conn := rights.Conn{ClientConnInterface: s.Machine([]string{"m1", "m2"}[i%2]).Socket()}
 			_, err := nodelink.Exec(rights.With(s.T().Context(), ann), skep.NewTunnelClient(conn), request)
-			if refused := status.Code(err) == codes.ResourceExhausted; refused != (i == nodelinknode.MaxSessions/2) {
+			refused := status.Code(err) == codes.ResourceExhausted
+			if refused != (i == nodelinknode.MaxSessions/2) {
 				t.Fatalf("session %d: got %v", i, err)
 			}
 		}

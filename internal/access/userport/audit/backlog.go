@@ -72,7 +72,8 @@ func (l *Log) record(ctx context.Context, e *skep.AuditEntry) {
 // attempt reports whether it stored e.
 func (l *Log) attempt(ctx context.Context, e *skep.AuditEntry) bool {
 	err := l.submit(ctx, e)
-	if failed := l.backlog.failing.Swap(err != nil); err != nil && !failed && ctx.Err() == nil {
+	failed := l.backlog.failing.Swap(err != nil)
+	if err != nil && !failed && ctx.Err() == nil {
 		l.log.WarnContext(ctx, "cannot write the audit log; keeping its entries in memory", slog.Any("error", err))
 	}
 	return err == nil

@@ -291,7 +291,8 @@ func TestRolesSeeOnlyTheirPart(t *testing.T) {
 		} {
 			text := test.user.everything(bank.Id)
 			for _, part := range all {
-				if want := strings.Contains(test.shown, part); strings.Contains(text, part) != want {
+				want := strings.Contains(test.shown, part)
+				if strings.Contains(text, part) != want {
 					t.Errorf("%s: want %s shown: %t", name, part, want)
 				}
 			}

@@ -218,7 +218,8 @@ func TestSessionsAreRecordedDuringAHold(t *testing.T) {
 		}
 		failure = errors.New("no leader")
 		hold("shop", "3")
-		if hasEnded := open.Err() != nil; !errors.Is(stop(), failure) || !hasEnded {
+		hasEnded := open.Err() != nil
+		if !errors.Is(stop(), failure) || !hasEnded {
 			t.Error("a connection that cannot be recorded goes on")
 		}
 	})

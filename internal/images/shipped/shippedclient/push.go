@@ -148,7 +148,8 @@ func (p *Push) send(ctx context.Context, digest, file string, read func(int)) er
 		})
 	}), layers.ChunkBytes)
 	err = writeLayer(chunks, content, p.Compress && !compressed)
-	if respondedEarly := errors.Is(err, io.EOF); err != nil && !respondedEarly {
+	respondedEarly := errors.Is(err, io.EOF)
+	if err != nil && !respondedEarly {
 		return err
 	}
 	_, err = stream.CloseAndRecv()

@@ -218,7 +218,8 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 	})
 	// An engine that cannot reach the managers gets no challenge, so its addresses are checked first.
 	var mismatch error
-	if isMember := status.Code(err) != codes.NotFound; isMember && m.NodeID == l.Node.EngineID() {
+	isMember := status.Code(err) != codes.NotFound
+	if isMember && m.NodeID == l.Node.EngineID() {
 		l.keepLocalAddr(ctx, m, status.Code(err) != codes.Unimplemented)
 		mismatch = l.checkAddresses(ctx, m, managerAddr)
 	}

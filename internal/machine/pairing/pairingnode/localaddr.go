@@ -160,7 +160,8 @@ func ForgetLocalAddr(ctx context.Context, e *localengine.Engine) error {
 
 func forgetLocalAddr(path string) error {
 	stored := readMembership(path)
-	if storedBySwarmd := stored.RemoteAddr != "" && stored.LocalAddr != ""; !storedBySwarmd {
+	storedBySwarmd := stored.RemoteAddr != "" && stored.LocalAddr != ""
+	if !storedBySwarmd {
 		return nil
 	}
 	return setLocalAddr(path, "")

@@ -124,7 +124,8 @@ func (r *Repair) attempt(ctx context.Context) []string {
 	}
 	pending.Endpoints = failed
 	pending.Failures++
-	if succeeded := len(failed) == 0 && len(nameAdvice) == 0; succeeded || pending.Failures == repairAttempts {
+	succeeded := len(failed) == 0 && len(nameAdvice) == 0
+	if succeeded || pending.Failures == repairAttempts {
 		pending = PendingRepair{}
 	}
 	r.store(ctx, pending)

@@ -108,7 +108,8 @@ func restoreEndpoints(ctx context.Context, e *localengine.Engine, endpoints []Sa
 	var address netip.Addr
 	var err error
 	for _, s := range endpoints {
-		if engineHangs := errors.Is(err, context.DeadlineExceeded); !engineHangs {
+		engineHangs := errors.Is(err, context.DeadlineExceeded)
+		if !engineHangs {
 			address, err = restoreEndpoint(ctx, e, s)
 		}
 		switch {

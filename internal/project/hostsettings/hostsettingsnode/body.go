@@ -56,7 +56,8 @@ func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchan
 	// The engine has filled in these defaults, and would choose others for the new container.
 	delete(host, "MaskedPaths")
 	delete(host, "ReadonlyPaths")
-	if hasDefaultName := placeholder.Config.Hostname == fmt.Sprintf("%.12s", placeholder.ID); hasDefaultName || h.UTS != "" {
+	hasDefaultName := placeholder.Config.Hostname == fmt.Sprintf("%.12s", placeholder.ID)
+	if hasDefaultName || h.UTS != "" {
 		delete(config, "Hostname")
 	}
 	if len(placeholder.Config.Entrypoint) == 0 {

@@ -93,7 +93,8 @@ func (n *Node) cleanUp(ctx context.Context, docker *client.Client, r *skep.HostC
 			return slices.ContainsFunc(c.Names, func(name string) bool { return strings.HasSuffix(name, suffix) })
 		}
 		unfinished := named("." + id + newSuffix)
-		if fromImage := !unfinished && !named("."+id); fromImage || slices.Contains(spared, id) {
+		fromImage := !unfinished && !named("."+id)
+		if fromImage || slices.Contains(spared, id) {
 			continue
 		}
 		runs := c.State == container.StateRunning || c.State == container.StatePaused

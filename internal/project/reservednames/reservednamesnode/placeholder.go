@@ -102,7 +102,8 @@ func reconcile(ctx context.Context, docker *client.Client, wanted, foreign map[s
 				foreign[name] = wanted[name]
 			}
 		}
-		if isBadName := errdefs.IsInvalidArgument(err); err != nil && !isBadName {
+		isBadName := errdefs.IsInvalidArgument(err)
+		if err != nil && !isBadName {
 			failures = append(failures, fmt.Errorf("create the placeholder %s: %w", name, err))
 		}
 	}
@@ -158,7 +159,8 @@ func resolveConflict(ctx context.Context, docker *client.Client, name string, p 
 		return false, err
 	}
 	c := inspected.Container
-	if isPlaceholder := c.Config.Labels[reservednames.ProjectLabel] != ""; isPlaceholder {
+	isPlaceholder := c.Config.Labels[reservednames.ProjectLabel] != ""
+	if isPlaceholder {
 		return false, nil
 	}
 	if project := c.Config.Labels[state.ComposeProjectLabel]; project != p.project {

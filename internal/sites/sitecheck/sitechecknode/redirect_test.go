@@ -79,7 +79,8 @@ func TestRedirectsAreFollowedWithinTheSite(t *testing.T) {
 		if got.GetTarget().GetStatus() != want || (got.Target == nil) != (want == notFollowed) {
 			t.Errorf("%s: got %v, want the target %d", path, got, want)
 		}
-		if loops := slices.Contains([]string{"/loop", "/itself", "/sticky", "/scheme"}, path); got.GetTarget().GetLoops() != loops {
+		loops := slices.Contains([]string{"/loop", "/itself", "/sticky", "/scheme"}, path)
+		if got.GetTarget().GetLoops() != loops {
 			t.Errorf("%s: got %v, want a loop: %t", path, got, loops)
 		}
 	}

@@ -77,7 +77,8 @@ func tryEntryPoints(ctx context.Context, dial Dial, r *skep.SiteRequest) *skep.S
 		answer := head.SiteAnswer
 		toHTTPS := !entry.GetTls() && strings.HasPrefix(head.location, "https:")
 		served := answer.Fault != skep.SiteFault_SITE_FAULT_NO_ROUTER && answer.Fault != skep.SiteFault_SITE_FAULT_REFUSED
-		if leadsToFailure := toHTTPS && first != nil; served && !leadsToFailure {
+		leadsToFailure := toHTTPS && first != nil
+		if served && !leadsToFailure {
 			if r.GetFollowRedirects() {
 				answer.Target = follow(ctx, dial, entry, r, head)
 			}

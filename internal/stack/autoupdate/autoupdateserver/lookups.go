@@ -123,7 +123,8 @@ func noteDigest(s *store.Snapshot, f *skep.FollowedTag, digest string, now time.
 	if digest == f.NewDigest {
 		return
 	}
-	if wasAwaited := f.EveryNight && f.NewDigest != ""; wasAwaited {
+	wasAwaited := f.EveryNight && f.NewDigest != ""
+	if wasAwaited {
 		noteSkip(f, neverOfAge, now)
 	}
 	f.FirstSeenAt = timestamppb.New(firstSeen(s, digest, now))

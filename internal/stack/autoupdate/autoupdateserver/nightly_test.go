@@ -511,7 +511,8 @@ func TestImageThatHasFailedInAUsersDeployIsRejected(t *testing.T) {
 			w.digests["app:1"] = "v2"
 			w.nights(1)
 			rejected := status.AutoUpdatesOf(w.Store.Read(), "shop").Rejected
-			if wasTried := len(w.started) > 0; wasTried == c.isRejected || (len(rejected) > 0) != c.isRejected {
+			wasTried := len(w.started) > 0
+			if wasTried == c.isRejected || (len(rejected) > 0) != c.isRejected {
 				t.Errorf("got the updates %q, and the rejected images %v", w.started, rejected)
 			}
 		})

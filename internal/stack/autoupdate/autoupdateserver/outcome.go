@@ -19,7 +19,8 @@ func (r *Runner) settle(s *store.Snapshot, record *skep.AutoUpdates) {
 	if u == nil || u.Id == record.SettledId {
 		return
 	}
-	if wasInterrupted := u.Outcome == skep.UnattendedUpdate_SUPERSEDED && u.Command != ""; wasInterrupted && lookup.BusyWith(s, u.Stack) != "" {
+	wasInterrupted := u.Outcome == skep.UnattendedUpdate_SUPERSEDED && u.Command != ""
+	if wasInterrupted && lookup.BusyWith(s, u.Stack) != "" {
 		return // the other command has yet to show whether the stack works
 	}
 	record.SettledId, record.Rejected = u.Id, autoupdate.Rejected(s, record.Stack)

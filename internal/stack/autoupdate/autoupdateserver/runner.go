@@ -164,7 +164,8 @@ func (t *tag) advance(f *skep.FollowedTag, now time.Time) *skep.FollowedTag {
 	if f == nil {
 		f = &skep.FollowedTag{Tag: t.name}
 	}
-	if clockWentBack := f.HandledUntil.AsTime().Sub(now) > maxClockStep || f.LookedUpAt.AsTime().Sub(now) > maxClockStep; clockWentBack {
+	clockWentBack := f.HandledUntil.AsTime().Sub(now) > maxClockStep || f.LookedUpAt.AsTime().Sub(now) > maxClockStep
+	if clockWentBack {
 		f = &skep.FollowedTag{Tag: t.name, NewerTags: f.NewerTags}
 	}
 	if f.Schedule != t.schedule {

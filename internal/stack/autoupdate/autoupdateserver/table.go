@@ -182,7 +182,8 @@ func (t turn) busy() string {
 func (t turn) unhealthy() string {
 	stored, findings := site.Stored(t.snapshot), map[string]*skep.ServiceFindings{}
 	for _, svc := range lookup.ServicesOf(t.snapshot, t.record.Stack) {
-		if isSideJob := state.Scheduled(svc.GetSpec()) || state.IsOneOff(svc.GetSpec()); isSideJob {
+		isSideJob := state.Scheduled(svc.GetSpec()) || state.IsOneOff(svc.GetSpec())
+		if isSideJob {
 			continue
 		}
 		if status.ScaledToZero(svc.GetSpec()) || isStopped(svc) {

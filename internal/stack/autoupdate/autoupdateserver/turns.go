@@ -65,7 +65,8 @@ func (r *Runner) takeTurnsOf(ctx context.Context, record *skep.AutoUpdates) erro
 			}
 			current := turn{tag: t, snapshot: s, record: record, stored: f, now: now, decidedAt: now, due: f.DueAt.AsTime()}
 			decision, reason := current.decide()
-			if isEarlyNight := f.EveryNight && current.tooYoung() != ""; isEarlyNight && decision == skip {
+			isEarlyNight := f.EveryNight && current.tooYoung() != ""
+			if isEarlyNight && decision == skip {
 				decision = wait // no update has been missed
 			}
 			if decision == update { // the turn stays due, in case this leader never starts the update

@@ -132,7 +132,8 @@ func (b baseline) addListening(d, previous *skep.StackDeploy, s *store.Snapshot,
 		name := store.NameOf(v)
 		addresses, known := b.listening[name]
 		mayBeDown := !known || previous.Outcome != skep.StackDeploy_SUCCEEDED
-		if listenedEarlier := mayBeDown && slices.Contains(previous.Listening, name); len(addresses) == 0 && !listenedEarlier {
+		listenedEarlier := mayBeDown && slices.Contains(previous.Listening, name)
+		if len(addresses) == 0 && !listenedEarlier {
 			continue
 		}
 		listening[name] = true

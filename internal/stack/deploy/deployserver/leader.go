@@ -206,7 +206,8 @@ func withdrawal(s *store.Snapshot, d *skep.StackDeploy) string {
 		return "user " + caller.Name + " now has the " + rights.RoleName(role) + " role"
 	}
 	for _, lost := range rights.Lost(caller.Rights, user.Rights) {
-		if unrelated := lost.Kind == rights.ExecGrant || lost.Kind == rights.StackGrant && lost.Value != d.Stack; !unrelated {
+		unrelated := lost.Kind == rights.ExecGrant || lost.Kind == rights.StackGrant && lost.Value != d.Stack
+		if !unrelated {
 			return "user " + caller.Name + " has lost the grant of " + lost.String()
 		}
 	}

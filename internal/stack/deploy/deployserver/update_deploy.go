@@ -44,7 +44,8 @@ func (u *update) deploy(ctx context.Context, before *apply.Request) error {
 	planned := deploy.NewRecord(d.Id, deploy.Files{Options: r.Options, Services: r.Services}, d.Options, p.Plan, u.planner.Now())
 	for i, part := range planned.Services {
 		part.UsualPorts = d.Services[i].UsualPorts
-		if isOnlyPaused := deploy.Deferred(d, part.Name) && u.record.Images[part.Name] == ""; isOnlyPaused {
+		isOnlyPaused := deploy.Deferred(d, part.Name) && u.record.Images[part.Name] == ""
+		if isOnlyPaused {
 			part.Changed = false // its failure must not take back a version that serves
 		}
 	}
@@ -111,7 +112,8 @@ func (u *update) whileDeploying(ctx context.Context) error {
 		return nil
 	}
 	undo := u.storedDeploy(d.UndoId)
-	if staysInPlace := undo == nil && d.Outcome == skep.StackDeploy_TIMED_OUT && u.record.ImageStarted; staysInPlace {
+	staysInPlace := undo == nil && d.Outcome == skep.StackDeploy_TIMED_OUT && u.record.ImageStarted
+	if staysInPlace {
 		if err := u.updateDeferred(ctx, d); err != nil {
 			return err
 		}
@@ -155,7 +157,8 @@ func (u *update) noteProgress(ctx context.Context, d *skep.StackDeploy) error {
 	s, stored := u.planner.Store.Read(), proto.CloneOf(u.record)
 	u.record.Revision = d.Revision
 	u.record.ImageStarted = u.record.ImageStarted || hasStartedAny(s, u.record.Images, u.record.StartedAt.AsTime())
-	if justDecided := deploy.Decided(d) && u.record.Cause == ""; justDecided && d.Outcome != skep.StackDeploy_SUCCEEDED {
+	justDecided := deploy.Decided(d) && u.record.Cause == ""
+	if justDecided && d.Outcome != skep.StackDeploy_SUCCEEDED {
 		u.record.Cause = failureOf(d, nil)
 		u.record.Log = deploy.LastLines(d.Text)
 		u.record.ImageFailed = blamesImage(s, u.record, d)

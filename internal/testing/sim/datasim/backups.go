@@ -90,7 +90,8 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 	w := rs.w
 	previous, claim := rs.latest[i.Id], i.Claims[0]
 	for _, write := range slices.Sorted(maps.Keys(previous.writes)) {
-		if discarded := previous.in.deleted && previous.serviceID != claim.ServiceId; !v.writes[write] && !discarded {
+		discarded := previous.in.deleted && previous.serviceID != claim.ServiceId
+		if !v.writes[write] && !discarded {
 			w.Fatalf("volume %s on %s lacks write %d, but is saved as the data that has it", v.name, v.machine.id, write)
 		}
 	}

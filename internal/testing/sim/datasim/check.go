@@ -154,7 +154,8 @@ func (w *world) checkReported(s *store.Snapshot, t *api.Task, at slot, required 
 // requires reports whether a task that is placed on m now needs d.
 func (w *world) requires(s *store.Snapshot, at slot, d *datum, m *machine) bool {
 	svc, _ := s.Services.Named(at.service)
-	if deliberate := d.in.deleted && svc.GetId() != d.serviceID; deliberate {
+	deliberate := d.in.deleted && svc.GetId() != d.serviceID
+	if deliberate {
 		return false
 	}
 	if d.forgotten && d.reported && d.in.machine != nil && w.reports(d.in.machine) && !d.in.machine.lastAskFailed {

@@ -133,7 +133,8 @@ func (mv *mover) reach(to pair.Machine) (*machine, error) {
 }
 
 func (mv *mover) outcome() error {
-	if lost := mv.loseReply; lost {
+	lost := mv.loseReply
+	if lost {
 		mv.loseReply = false
 		return errors.New("the connection to its swarmd was lost")
 	}

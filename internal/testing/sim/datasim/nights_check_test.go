@@ -195,7 +195,8 @@ func (w *nightWorld) checkOutcomeOfNight(worst harm) {
 	}
 	hasMigrated := r.schema > w.releases[w.tonight.image].schema
 	mayHaveServed := r.lasts || w.publishesPort
-	if excused := r.isBad() && hasMigrated && (mayHaveServed || worst >= needsOwner); !excused && !w.siteWorks() {
+	excused := r.isBad() && hasMigrated && (mayHaveServed || worst >= needsOwner)
+	if !excused && !w.siteWorks() {
 		w.Fatalf("the site is down without need")
 	}
 }

@@ -126,7 +126,8 @@ func TestStackMoveWithAFaultInEachPhase(t *testing.T) {
 					s.must(s.moveShopTo(s.b))
 					p.reach(s)
 					fault.apply(trial{scene: s, to: s.b})
-					if givenUp := p.phase <= fault.move; !givenUp {
+					givenUp := p.phase <= fault.move
+					if !givenUp {
 						s.expectShopOn(s.b)
 						return
 					}

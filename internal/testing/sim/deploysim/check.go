@@ -107,7 +107,8 @@ func (w *world) checkOutcome(s *store.Snapshot, d *skep.StackDeploy) {
 	for _, deployed := range d.Services {
 		name, image := deployed.Name, present[deployed.Name].image
 		harmless := name == workerName && kindOf(image) == erringImage // no site needs the worker
-		if broken := !works(image) && !harmless; deployed.Id != "" && (broken || !w.hasRun(s, name, image)) {
+		broken := !works(image) && !harmless
+		if deployed.Id != "" && (broken || !w.hasRun(s, name, image)) {
 			w.Fatalf("%s has succeeded, but %s does not run %v", d.Id, name, present[name])
 		}
 		for t := range s.TasksOf(deployed.Id) {
