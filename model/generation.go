@@ -13,7 +13,7 @@ const restartStep = 1 << 20
 
 // Restart changes spec so that its tasks are replaced. Those of a project stay in their generation.
 func Restart(spec *api.ServiceSpec) {
-	if state.FromCompose(spec) && !Job(spec) {
+	if state.IsProject(spec) && !Job(spec) {
 		spec.Task.ForceUpdate += restartStep
 		return
 	}

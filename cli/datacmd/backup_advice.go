@@ -48,7 +48,7 @@ func adviseOnFolders(ctx context.Context, a *command.App, backups []*skep.DataBa
 
 func folderAdvice(stack string, services []*api.Service) string {
 	where := "the file of stack " + stack + ", and deploy it"
-	if state.FromCompose(services[0].Spec) {
+	if state.IsProject(services[0].Spec) {
 		where = "the Compose file of project " + stack + ", and run 'swarmctl up'"
 	}
 	text := "\nTo save the folders, add this to " + where + ".\nA folder that you remove from a list is not saved.\n\nservices:\n"

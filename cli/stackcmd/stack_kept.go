@@ -60,7 +60,7 @@ func imageTagLines(services []*api.Service, tasks []*api.Task) (lines []string) 
 				own = name
 			}
 			wasResolved := strings.Contains(image, "@") && tag != "" && !strings.Contains(tag, "@")
-			if wasResolved && state.FromCompose(s.Spec) {
+			if wasResolved && state.IsProject(s.Spec) {
 				images[own] = append(images[own], image)
 			}
 		}

@@ -40,7 +40,7 @@ func (r *stackRemoval) removeInOrder(ctx context.Context, services []*api.Servic
 // revision to read, which must not keep a stack from being removed.
 func (r *stackRemoval) dependencies(ctx context.Context, services []*api.Service) depends.Graph {
 	graph := depends.Graph{}
-	if r.flags.Detach || len(services) < 2 || !state.FromCompose(services[0].Spec) {
+	if r.flags.Detach || len(services) < 2 || !state.IsProject(services[0].Spec) {
 		return graph
 	}
 	history, err := stackHistory(r.Conn)

@@ -43,5 +43,5 @@ func deployedAsProject(ctx context.Context, a *command.App, options compose.Opti
 		return false
 	}
 	services, _ := command.StackServices(ctx, control, name) // the caller has an error of its own to report
-	return slices.ContainsFunc(services, func(s *api.Service) bool { return state.FromCompose(s.Spec) })
+	return slices.ContainsFunc(services, func(s *api.Service) bool { return state.IsProject(s.Spec) })
 }

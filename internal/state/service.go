@@ -52,8 +52,8 @@ func MaxRestartDelay(spec *api.ServiceSpec) time.Duration { return duration(spec
 // Packs reports whether the service uses the binpack strategy.
 func Packs(spec *api.ServiceSpec) bool { return serviceLabel(spec, StrategyLabel) == strategyBinpack }
 
-// FromCompose reports whether a service was deployed with --compose.
-func FromCompose(spec *api.ServiceSpec) bool { return serviceLabel(spec, ComposeLabel) == "true" }
+// IsProject reports whether a service was deployed with --compose.
+func IsProject(spec *api.ServiceSpec) bool { return serviceLabel(spec, ComposeLabel) == "true" }
 
 // IsOneOff reports whether a service is a job that "service run" created.
 func IsOneOff(spec *api.ServiceSpec) bool {

@@ -29,7 +29,7 @@ func refusedForAnswer(t *api.Task) bool {
 // a rollback target that is older than its data.
 func (p *planner) resumeForLateTask(svc *api.Service) {
 	resumed, paused := model.Resumed(svc, p.env.Now)
-	if !paused || !state.FromCompose(svc.GetSpec()) {
+	if !paused || !state.IsProject(svc.GetSpec()) {
 		return
 	}
 	for t := range p.s.TasksOf(svc.GetId()) {
@@ -44,7 +44,7 @@ func (p *planner) resumeForLateTask(svc *api.Service) {
 // applyStopFirst stops the old task of a project's handover if the order has since become stop-first. The new task may
 // be waiting for a lock that the old one holds.
 func (p *planner) applyStopFirst(s *slot) {
-	if !state.FromCompose(s.svc.GetSpec()) || !model.Updating(s.svc) {
+	if !state.IsProject(s.svc.GetSpec()) || !model.Updating(s.svc) {
 		return
 	}
 	starting := s.best().GetStatus().GetState() == api.TaskState_STARTING

@@ -18,7 +18,7 @@ import (
 // projectsOf returns the sorted names of the projects to which some services belong.
 func projectsOf(s *store.Snapshot, services []string) (stacks []string) {
 	for _, name := range services {
-		if svc, exists := s.Services.Named(name); exists && state.FromCompose(svc.Spec) {
+		if svc, exists := s.Services.Named(name); exists && state.IsProject(svc.Spec) {
 			stacks = append(stacks, claims.StackOf(svc))
 		}
 	}

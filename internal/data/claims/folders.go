@@ -41,7 +41,7 @@ func FoldersOf(s *store.Snapshot, n *api.Node, t *api.Task) []string {
 
 // TemporaryFoldersOf returns the paths of a project's task that its node may have to create again before it starts.
 func TemporaryFoldersOf(t *api.Task) (folders []string) {
-	if !state.FromCompose(&api.ServiceSpec{Annotations: t.GetServiceAnnotations()}) {
+	if !state.IsProject(&api.ServiceSpec{Annotations: t.GetServiceAnnotations()}) {
 		return nil
 	}
 	for _, m := range t.GetSpec().GetContainer().GetMounts() {

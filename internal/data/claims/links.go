@@ -38,7 +38,7 @@ func Project(s *store.Snapshot, svc *api.Service) []*api.Service {
 // node.
 func Linkable(svc *api.Service) bool {
 	spec := svc.GetSpec()
-	if !state.FromCompose(spec) || model.IsGlobal(spec) {
+	if !state.IsProject(spec) || model.IsGlobal(spec) {
 		return false
 	}
 	replicas, placement := spec.GetReplicated().GetReplicas(), spec.GetTask().GetPlacement()

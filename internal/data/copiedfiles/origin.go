@@ -27,7 +27,7 @@ func Origin(deploys []*skep.StackDeploy) (origin *skep.StackDeploy) {
 }
 
 // Possible reports whether svc, which may be nil, can have a copy of a project's file.
-func Possible(svc *api.Service) bool { return state.FromCompose(svc.GetSpec()) && len(UsedBy(svc)) > 0 }
+func Possible(svc *api.Service) bool { return state.IsProject(svc.GetSpec()) && len(UsedBy(svc)) > 0 }
 
 // UsedBy returns the IDs of the configs and secrets of a service.
 func UsedBy(svc *api.Service) (ids []string) {

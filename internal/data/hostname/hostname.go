@@ -42,7 +42,7 @@ func Assign(s *store.Snapshot, t *api.Task, report *skep.VolumeReport, out colle
 // Unrecorded returns the names that the replicas of svc have got from their engines, as under an earlier release. They
 // must be recorded before the tasks are gone. svc may be nil.
 func Unrecorded(s *store.Snapshot, svc *api.Service) (names []*skep.ReplicaName) {
-	if !state.FromCompose(svc.GetSpec()) {
+	if !state.IsProject(svc.GetSpec()) {
 		return nil
 	}
 	var slots []uint64
@@ -84,7 +84,7 @@ func Apply(t *api.Task) *api.Task {
 func applies(svc *api.Service, t *api.Task) bool {
 	spec, container := svc.GetSpec(), t.GetSpec().GetContainer()
 	switch {
-	case !state.FromCompose(spec), spec.GetReplicated() == nil:
+	case !state.IsProject(spec), spec.GetReplicated() == nil:
 		return false
 	case spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST: // two containers would have the name
 		return false

@@ -48,7 +48,7 @@ func deriveReason(s *store.Snapshot, svc *api.Service) skep.NodePin_Reason {
 	hasFolder := func(o *api.Service) bool { return len(ProjectFolders(s, o)) > 0 }
 	hasPorts := func(o *api.Service) bool { return len(LoopbackPorts(o)) > 0 }
 	switch {
-	case !state.FromCompose(svc.Spec), !slices.Equal(pins, []string{pin.To(node)}):
+	case !state.IsProject(svc.Spec), !slices.Equal(pins, []string{pin.To(node)}):
 		return skep.NodePin_USER
 	case hasFolder(svc):
 		return skep.NodePin_FOLDER

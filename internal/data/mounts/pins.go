@@ -68,7 +68,7 @@ func Repin(s *store.Snapshot, out collection.Writer, services []string, from, to
 func recordMove(s *store.Snapshot, out collection.Writer, svc *api.Service, from, to string) {
 	r := stored(s, svc.Spec)
 	r.Pin = PinOf(s, svc)
-	if r.Pin.GetNodeId() != from || !state.FromCompose(svc.Spec) {
+	if r.Pin.GetNodeId() != from || !state.IsProject(svc.Spec) {
 		return
 	}
 	r.Pin.NodeId = to
@@ -132,7 +132,7 @@ func nodeFor(s *store.Snapshot, spec *api.ServiceSpec, former string, claimed []
 		return present.GetNodeId()
 	case len(slices.Compact(homes)) == 1:
 		return homes[0]
-	case len(homes) > 0, present == nil, !state.FromCompose(spec):
+	case len(homes) > 0, present == nil, !state.IsProject(spec):
 		return former
 	case slices.Contains(present.FormerNodeIds, former), model.NodeLost(formerNode): // ports and read-only folders have no claim
 		return present.NodeId

@@ -120,7 +120,7 @@ func (r Record) folders(project Project) (found []Folder) {
 
 // pinOf returns the node of a service that was deployed as part of a project, or "".
 func (r Record) pinOf(service string) string {
-	if !state.FromCompose(r.Services[service]) {
+	if !state.IsProject(r.Services[service]) {
 		return ""
 	}
 	return pin.Node(r.Services[service].GetTask())

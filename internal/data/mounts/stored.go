@@ -135,7 +135,7 @@ func WithLiveFiles(s *store.Snapshot, spec *api.ServiceSpec, deployed *skep.Serv
 
 // Removed keeps the record of a service that tx removes, if it has data. It deletes the records that have none left.
 func Removed(tx *store.Tx, svc *api.Service) error {
-	if !state.FromCompose(svc.GetSpec()) {
+	if !state.IsProject(svc.GetSpec()) {
 		return nil
 	}
 	hasData := map[string]bool{}

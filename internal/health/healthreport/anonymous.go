@@ -56,7 +56,7 @@ func anonymousData(svc *api.Service, v anonymous.Anonymous) finding {
 // howToKeepAnonymous returns the steps that give v a lasting place. A project's deploy carries the data over.
 func howToKeepAnonymous(svc *api.Service, v anonymous.Anonymous) string {
 	spec, stack := svc.GetSpec(), claims.StackOf(svc)
-	if !state.FromCompose(spec) {
+	if !state.IsProject(spec) {
 		steps := v.HowToCopy(v.Expand(anonymous.SuggestedSource(spec, v.Target))) + "; then " + anonymous.HowToMount(spec, v.Target)
 		if stack != "" {
 			steps += ", and deploy"

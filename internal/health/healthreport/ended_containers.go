@@ -99,7 +99,7 @@ func (h *check) lacksOnlyHeld(svc *api.Service, c *skep.ServiceConvergence) bool
 
 func startCommand(svc *api.Service) string {
 	stack, name := status.StackOf(svc), store.NameOf(svc)
-	if state.FromCompose(svc.GetSpec()) {
+	if state.IsProject(svc.GetSpec()) {
 		return fmt.Sprintf("swarmctl start -p %s %s", stack, strings.TrimPrefix(name, stack+"_"))
 	}
 	if stack != "" {
@@ -112,7 +112,7 @@ func startCommand(svc *api.Service) string {
 func stopAdvice(svc *api.Service) string {
 	stack, name := status.StackOf(svc), store.NameOf(svc)
 	switch {
-	case state.FromCompose(svc.GetSpec()):
+	case state.IsProject(svc.GetSpec()):
 		key := strings.TrimPrefix(name, stack+"_")
 		return fmt.Sprintf("in place of 'docker stop' and 'docker start', use 'swarmctl stop %s' and 'swarmctl start %s' "+
 			"in the project's folder, and take such a copy again", key, key)

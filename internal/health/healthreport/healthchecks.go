@@ -35,7 +35,7 @@ func (h *check) checkHealthChecks() {
 	}
 	byName := func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) }
 	for _, svc := range slices.SortedFunc(h.Snapshot.Services.All(), byName) {
-		if !state.FromCompose(svc.GetSpec()) || state.StackStopped(svc.GetSpec()) {
+		if !state.IsProject(svc.GetSpec()) || state.StackStopped(svc.GetSpec()) {
 			continue
 		}
 		if h.find(problem.ServiceFailing.ID(svc.GetId())).GetSeverity() >= problem.ServiceFailing.Severity() {

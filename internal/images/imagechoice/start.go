@@ -15,7 +15,7 @@ import (
 // image may have converted the data. uses has the records of the nodes.
 func CheckStart(deployed *api.Service, stoppedAt time.Time, uses []*skep.ImageUse) error {
 	spec := deployed.GetSpec()
-	if !state.FromCompose(spec) {
+	if !state.IsProject(spec) {
 		return nil
 	}
 	tag, _, _ := strings.Cut(imageOf(spec), "@")

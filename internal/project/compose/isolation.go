@@ -28,7 +28,7 @@ func (e Exposure) String() string {
 // IsNew reports whether a service with the given spec, which may be nil, is not exposed in this way yet.
 func (e Exposure) IsNew(current *api.ServiceSpec) bool {
 	if len(e.ports) == 0 {
-		return current == nil || state.FromCompose(current)
+		return current == nil || state.IsProject(current)
 	}
 	open := map[portID]bool{}
 	for _, p := range current.GetEndpoint().GetPorts() {

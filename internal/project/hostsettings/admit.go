@@ -45,7 +45,7 @@ func CheckScale(ctx context.Context, old, spec *api.ServiceSpec) error {
 func CheckPortScale(ctx context.Context, s *store.Snapshot, old, spec *api.ServiceSpec) error {
 	replicas := spec.GetReplicated().GetReplicas()
 	grows := replicas > 1 && replicas > old.GetReplicated().GetReplicas()
-	if !grows || !state.FromCompose(spec) || ctx.Value(allowedKey{}) != nil {
+	if !grows || !state.IsProject(spec) || ctx.Value(allowedKey{}) != nil {
 		return nil
 	}
 	ports := fit.NeedsOf(nil, spec.GetEndpoint().GetPorts()).Ports

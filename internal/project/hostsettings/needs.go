@@ -71,7 +71,7 @@ func PossibleNeeds(spec *api.ServiceSpec) []state.Need {
 	if state.HasHostSettings(spec.GetTask()) {
 		return state.NeedsOf(spec.GetTask())
 	}
-	if state.FromCompose(spec) && len(state.RepeatedTargets(spec.GetEndpoint().GetPorts())) > 0 {
+	if state.IsProject(spec) && len(state.RepeatedTargets(spec.GetEndpoint().GetPorts())) > 0 {
 		return []state.Need{state.NeedSwarmd}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 // Holders returns the tasks of a slot whose containers may have its current files, newest first. They are on one node.
 func Holders(s *store.Snapshot, svc *api.Service, slot uint64) []*api.Task {
 	spec := svc.GetSpec()
-	if !state.FromCompose(spec) || spec.GetReplicated() == nil {
+	if !state.IsProject(spec) || spec.GetReplicated() == nil {
 		return nil
 	}
 	tasks := slices.SortedFunc(s.TasksInSlot(svc.GetId(), slot), model.ByCreation)

@@ -36,7 +36,7 @@ func (w Swarm) AskOnlyItsMachines(ctx context.Context, stack string) context.Con
 // involvedNodes returns the IDs of the nodes with the tasks and the data of svc. isSettled is false if what another node
 // has could matter for it.
 func (w Swarm) involvedNodes(svc *api.Service, r record) (nodeIDs []string, isSettled bool) {
-	if !state.FromCompose(svc.Spec) || w.gainsHostNeeds(svc) {
+	if !state.IsProject(svc.Spec) || w.gainsHostNeeds(svc) {
 		return nil, false
 	}
 	first := claims.FirstTask(svc)

@@ -33,7 +33,7 @@ func (w Swarm) During(declared map[string]*skep.StackService) Swarm {
 // IsSingle reports whether spec is that of a project's service with one replica, or of a project's job that runs one
 // task at a time.
 func IsSingle(spec *api.ServiceSpec) bool {
-	if !state.FromCompose(spec) {
+	if !state.IsProject(spec) {
 		return false
 	}
 	if job := spec.GetReplicatedJob(); job != nil {

@@ -83,7 +83,7 @@ func (d Decision) ReleaseAdvice() string {
 // if there is no such node, or if another one can run it already.
 func PlatformAdvice(s *store.Snapshot, spec *api.ServiceSpec, except *api.Node) string {
 	task := spec.GetTask()
-	if !state.FromCompose(spec) || !state.UsesShippedImage(task) || len(task.GetPlacement().GetPlatforms()) == 0 {
+	if !state.IsProject(spec) || !state.UsesShippedImage(task) || len(task.GetPlacement().GetPlatforms()) == 0 {
 		return ""
 	}
 	task = proto.CloneOf(task)

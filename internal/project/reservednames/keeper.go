@@ -68,7 +68,7 @@ func concernsKeeper(c store.Change) bool {
 	case *api.Node:
 		return pair.EngineID(o) != "" // a paired swarmd
 	case *api.Service:
-		return state.FromCompose(o.GetSpec())
+		return state.IsProject(o.GetSpec())
 	case *api.Task:
 		old, _ := c.Old.(*api.Task)
 		return o.GetNodeId() != old.GetNodeId() && len(o.GetSpec().GetContainer().GetMounts()) > 0

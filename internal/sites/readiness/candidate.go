@@ -27,7 +27,7 @@ type candidate struct {
 func candidateOf(s *store.Snapshot, t *api.Task) candidate {
 	c := candidate{s: s, task: t}
 	c.service, _ = s.Services.Get(t.GetServiceId())
-	if state.FromCompose(c.service.GetSpec()) {
+	if state.IsProject(c.service.GetSpec()) {
 		c.server, c.isServer = site.ServiceOf(s, c.service)
 	}
 	return c

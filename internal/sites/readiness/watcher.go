@@ -104,7 +104,7 @@ func concernsProject(c store.Change) bool {
 	for _, object := range []store.Object{c.Old, c.New} {
 		switch o := object.(type) {
 		case *api.Service:
-			if state.FromCompose(o.GetSpec()) {
+			if state.IsProject(o.GetSpec()) {
 				return true
 			}
 		case *api.Resource:

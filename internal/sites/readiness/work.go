@@ -113,7 +113,7 @@ func waitOf(s *store.Snapshot, t *api.Task) state.Wait {
 func Waits(s *store.Snapshot, stack string) map[string][]state.Wait {
 	waits := map[string][]state.Wait{}
 	for svc := range s.Services.All() {
-		if !state.FromCompose(svc.GetSpec()) || stackOf(svc.GetSpec().GetAnnotations()) != stack {
+		if !state.IsProject(svc.GetSpec()) || stackOf(svc.GetSpec().GetAnnotations()) != stack {
 			continue
 		}
 		for t := range s.TasksOf(svc.GetId()) {

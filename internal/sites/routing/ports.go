@@ -14,7 +14,7 @@ import (
 // service, Traefik gets the old tasks and the previous port until a new task serves, and then only the new tasks.
 func matchPorts(svc *api.Service, tasks []*api.Task) (_ []*api.Task, previous map[string]string) {
 	previous = otherPorts(svc, svc.GetPreviousSpec().GetAnnotations())
-	if len(previous) == 0 || !replacesTasks(svc) || !state.FromCompose(svc.Spec) {
+	if len(previous) == 0 || !replacesTasks(svc) || !state.IsProject(svc.Spec) {
 		return tasks, nil
 	}
 	onNewPort := only(tasks, func(t *api.Task) bool { return len(otherPorts(svc, t.GetServiceAnnotations())) == 0 })

@@ -23,7 +23,7 @@ func routeOf(spec *api.ServiceSpec) identity {
 
 // Declared reports whether a service has a site from x-skep.
 func Declared(spec *api.ServiceSpec) bool {
-	return state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[routeOf(spec).label("loadbalancer.server.port")] != ""
+	return state.IsProject(spec) && spec.GetAnnotations().GetLabels()[routeOf(spec).label("loadbalancer.server.port")] != ""
 }
 
 // AddRetry gives a site from x-skep the retry of the example proxy, if each of its proxies is known to have that.

@@ -71,7 +71,7 @@ func (o *observation) applyVerdict(st site.Site, f *skep.SiteFinding, wall time.
 	case fault == f.Fault, accept(st.Host):
 		f.Fault, f.Status, f.FaultHostnames = fault, status, o.answers[st.Host].faultOn
 	}
-	onlyLogin := state.FromCompose(o.GetSpec()) && e.NeedsTask() && e.Task == nil
+	onlyLogin := state.IsProject(o.GetSpec()) && e.NeedsTask() && e.Task == nil
 	if !found.Row.Good() || onlyLogin {
 		return
 	}

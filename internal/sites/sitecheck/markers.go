@@ -94,7 +94,7 @@ func changesProjectTask(c store.Change) bool {
 func markerWatches(s *store.Snapshot, earlier map[string]*markerWatch) map[string]*markerWatch {
 	watches, now := map[string]*markerWatch{}, time.Now()
 	for svc := range s.Services.All() {
-		if !model.Updating(svc) || !state.FromCompose(svc.GetSpec()) {
+		if !model.Updating(svc) || !state.IsProject(svc.GetSpec()) {
 			continue
 		}
 		route := routing.Of(s, svc, now)
@@ -213,7 +213,7 @@ func (w *markerWatch) belongsToUndo(s *store.Snapshot) bool {
 func (m *Markers) record(ctx context.Context, s *store.Snapshot, watches map[string]*markerWatch) bool {
 	checks := map[string]state.RouteCheck{}
 	for svc := range s.Services.All() {
-		if !state.FromCompose(svc.GetSpec()) {
+		if !state.IsProject(svc.GetSpec()) {
 			continue
 		}
 		for t := range s.TasksOf(svc.GetId()) {

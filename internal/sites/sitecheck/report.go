@@ -75,7 +75,7 @@ func (o *observation) checkedSites(stored *skep.ServiceFindings) (sites []*skep.
 func (s *Server) awaitRoutes(ctx context.Context, snapshot *store.Snapshot, all []*observation, deadline time.Time) {
 	stored, lag := site.Stored(snapshot), site.ProxyLag(snapshot)
 	settled := func(o *observation) bool {
-		if !state.FromCompose(o.GetSpec()) || s.cfg.Now().Sub(o.ChangedAt(o.proxies)) >= lag {
+		if !state.IsProject(o.GetSpec()) || s.cfg.Now().Sub(o.ChangedAt(o.proxies)) >= lag {
 			return true
 		}
 		for host, a := range o.answers {

@@ -14,7 +14,7 @@ import (
 // keepCarriedVolumes gives spec the marks that old has on such volumes, and adds the volumes to the spec of a rollback.
 // old is nil for a new service.
 func (d *Deployment) keepCarriedVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
-	if old == nil || !state.FromCompose(spec) {
+	if old == nil || !state.IsProject(spec) {
 		return
 	}
 	for _, before := range lookup.MountsOf(old.Spec.Task) {

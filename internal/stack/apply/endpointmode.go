@@ -42,7 +42,7 @@ func (r *Request) SupplyEndpointModes(s *store.Snapshot) error {
 // leavesModeOpen reports whether a project's service has a virtual IP only because that is the default.
 func leavesModeOpen(service *skep.StackService) bool {
 	spec := service.Spec
-	isProjectContainer := state.FromCompose(spec) && spec.GetTask().GetContainer() != nil
+	isProjectContainer := state.IsProject(spec) && spec.GetTask().GetContainer() != nil
 	return isProjectContainer && !service.EndpointModeSet && spec.GetEndpoint().GetMode() == api.EndpointSpec_VIP
 }
 

@@ -31,7 +31,7 @@ func (d *Deployment) reviewEngines(s *store.Snapshot, old *api.Service, spec *ap
 		}
 	}
 	if warning := olderengine.SubpathWarning(engines, spec.Task); warning != "" {
-		if state.FromCompose(spec) && d.changesTasks(s, old, spec) {
+		if state.IsProject(spec) && d.changesTasks(s, old, spec) {
 			return model.Errorf(model.Precondition, "%s; to mount the whole volume, remove subpath", warning)
 		}
 		remark.AddWarnings(change, remark.OldEngine, warning)

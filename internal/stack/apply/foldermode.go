@@ -16,7 +16,7 @@ import (
 // keepFolderModes keeps an engine from giving the volume of a folder that all users can write to the mode that the
 // image has there. A mount keeps that setting, because the mode differs between checkouts. old is nil for a new service.
 func (d *Deployment) keepFolderModes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
-	if !state.FromCompose(spec) || d.Options.Rollback {
+	if !state.IsProject(spec) || d.Options.Rollback {
 		return
 	}
 	deployed := lookup.MountsOf(old.GetSpec().GetTask())

@@ -24,7 +24,7 @@ const nodeExclusion = "node.id!="
 // a policy. It returns the notes about that. old is nil for a new service.
 func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	labels, mounts := spec.Annotations.Labels, lookup.MountsOf(spec.Task)
-	if _, hasPolicy := labels[state.LocalDataLabel]; hasPolicy || !state.FromCompose(spec) || model.IsGlobal(spec) {
+	if _, hasPolicy := labels[state.LocalDataLabel]; hasPolicy || !state.IsProject(spec) || model.IsGlobal(spec) {
 		return nil
 	}
 	var folders []string
@@ -89,7 +89,7 @@ func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service,
 		return claims.KindOf(nil, m).IsHostPath()
 	})
 	claimsItsNode := isHeld(spec) && !model.IsGlobal(spec)
-	deploysProject := state.FromCompose(spec) && !d.hasFinalSpecs()
+	deploysProject := state.IsProject(spec) && !d.hasFinalSpecs()
 	if !hasBind || !claimsItsNode || !deploysProject {
 		return nil
 	}

@@ -28,7 +28,7 @@ import (
 // keepImageVolumes copies the image volumes of old to a project's spec that mounts nothing else in their place, and
 // renews them for "up -V". It does so even if the image could not be inspected. old is nil for a new service.
 func (d *Deployment) keepImageVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
-	if !state.FromCompose(spec) || spec.GetTask().GetContainer() == nil {
+	if !state.IsProject(spec) || spec.GetTask().GetContainer() == nil {
 		return
 	}
 	for _, m := range lookup.MountsOf(old.GetSpec().GetTask()) {
@@ -78,7 +78,7 @@ func checkRenewal(renewal string) error {
 
 // unservedPaths returns the paths that are to get an image volume now. That must not replace a task that would otherwise stay.
 func (d *Deployment) unservedPaths(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) []string {
-	if d.Options.Rollback || !state.FromCompose(spec) {
+	if d.Options.Rollback || !state.IsProject(spec) {
 		return nil
 	}
 	paths := anonymous.Paths(spec, d.FactsOf(spec.Annotations.Name).GetImage())

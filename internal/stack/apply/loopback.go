@@ -27,7 +27,7 @@ import (
 // for a new service.
 func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *api.Service, want *api.ServiceSpec,
 ) (*api.ServiceSpec, []string, error) {
-	if !state.FromCompose(want) || d.hasFinalSpecs() || want.GetTask().GetContainer() == nil {
+	if !state.IsProject(want) || d.hasFinalSpecs() || want.GetTask().GetContainer() == nil {
 		return want, nil, nil
 	}
 	spec := proto.CloneOf(want)
@@ -63,7 +63,7 @@ func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *a
 // service that it created needs the label, which every later one gets.
 func optedIn(old *api.Service, spec *api.ServiceSpec) bool {
 	value := cmp.Or(spec.Annotations.Labels[state.LoopbackLabel], old.GetSpec().GetAnnotations().GetLabels()[state.LoopbackLabel])
-	return value == "true" || value == "" && !state.FromCompose(old.GetSpec())
+	return value == "true" || value == "" && !state.IsProject(old.GetSpec())
 }
 
 func pinOnce(spec *api.ServiceSpec, n *api.Node) {

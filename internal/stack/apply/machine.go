@@ -21,7 +21,7 @@ import (
 // This file asks package placement for the machines of a project's services, and checks the one that the user wants.
 
 // IsProject reports whether the stack is a Compose project.
-func (r *Request) IsProject() bool { return slices.ContainsFunc(r.Specs(), state.FromCompose) }
+func (r *Request) IsProject() bool { return slices.ContainsFunc(r.Specs(), state.IsProject) }
 
 // Swarm returns the swarm in s as it will be once the services of r are written.
 func (r *Request) Swarm(s *store.Snapshot) placement.Swarm {

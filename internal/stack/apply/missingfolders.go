@@ -66,7 +66,7 @@ func (r *Request) DecideMissingFolders(ctx context.Context, s *store.Snapshot) {
 }
 
 func (r *Request) missingMounts(s *store.Snapshot, service *skep.StackService) (missing []*api.Mount) {
-	if !state.FromCompose(service.Spec) || len(service.GetMountFacts().GetPaths()) == 0 {
+	if !state.IsProject(service.Spec) || len(service.GetMountFacts().GetPaths()) == 0 {
 		return nil
 	}
 	eligible := lookup.EligibleNodes(s, service.Spec.Task)

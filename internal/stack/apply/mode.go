@@ -11,7 +11,7 @@ import (
 // modeWarnings returns a warning if a service changes between the modes with and without --compose. old is nil
 // for a new service.
 func (r *Request) modeWarnings(old *api.Service, spec *api.ServiceSpec) []string {
-	switch was, is := state.FromCompose(old.GetSpec()), state.FromCompose(spec); {
+	switch was, is := state.IsProject(old.GetSpec()), state.IsProject(spec); {
 	case old == nil, was == is, is && r.Options.Rollback:
 		return nil
 	case r.Options.Rollback:
@@ -25,6 +25,6 @@ func (r *Request) modeWarnings(old *api.Service, spec *api.ServiceSpec) []string
 
 // keepsIsolation reports whether the request must be refused if it cannot isolate a network.
 func (r *Request) keepsIsolation() bool {
-	fromCompose := func(s *skep.StackService) bool { return state.FromCompose(s.Spec) }
+	fromCompose := func(s *skep.StackService) bool { return state.IsProject(s.Spec) }
 	return !r.Options.Rollback && slices.ContainsFunc(r.Services, fromCompose)
 }

@@ -95,7 +95,7 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 
 // choosesOrder reports whether the deploy decides the update order of spec. A rollback restores an earlier decision.
 func (d *Deployment) choosesOrder(spec *api.ServiceSpec) bool {
-	if d.hasFinalSpecs() || !state.FromCompose(spec) || model.Job(spec) || state.HasPrivilegedSettings(spec.Task) {
+	if d.hasFinalSpecs() || !state.IsProject(spec) || model.Job(spec) || state.HasPrivilegedSettings(spec.Task) {
 		return false
 	}
 	return spec.Update == nil || d.byName[spec.Annotations.Name].GetUpdateOrderUnset()
@@ -188,7 +188,7 @@ func sharedDataWarnings(old, spec *api.ServiceSpec) []string {
 	sharesData := func(spec *api.ServiceSpec) bool {
 		return spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST && writtenData(spec) != ""
 	}
-	if !state.FromCompose(spec) || !sharesData(spec) || sharesData(old) {
+	if !state.IsProject(spec) || !sharesData(spec) || sharesData(old) {
 		return nil
 	}
 	return []string{fmt.Sprintf(sharedDataWarning, writtenData(spec))}

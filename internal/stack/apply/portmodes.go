@@ -31,7 +31,7 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 	reliedOn := r.meshPortsInUse(s)
 	for _, service := range r.Services {
 		spec := service.Spec
-		isProjectContainer := state.FromCompose(spec) && spec.GetTask().GetContainer() != nil
+		isProjectContainer := state.IsProject(spec) && spec.GetTask().GetContainer() != nil
 		if awaitsUpgrade || !isProjectContainer || len(spec.GetEndpoint().GetPorts()) == 0 {
 			service.PortModes = nil
 			continue
@@ -209,7 +209,7 @@ func (d *Deployment) completeHostPorts(s *store.Snapshot, old *api.Service, spec
 	if d.Options.Rollback {
 		return nil
 	}
-	if !state.FromCompose(spec) {
+	if !state.IsProject(spec) {
 		return hostsettings.CheckRepeatedTargets(old.GetSpec(), spec)
 	}
 	if service.GetPortModes() == nil {

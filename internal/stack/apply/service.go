@@ -39,8 +39,8 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 			return nil, err
 		}
 	}
-	keepsLocalNetworks := state.FromCompose(want) && len(state.LocalNetworksOf(want.Task)) > 0 // even with --ignore-unsupported
-	onlyLeaderAdds := !state.HasHostSettings(want.Task) && state.FromCompose(want)             // see openRepeatedTargets
+	keepsLocalNetworks := state.IsProject(want) && len(state.LocalNetworksOf(want.Task)) > 0 // even with --ignore-unsupported
+	onlyLeaderAdds := !state.HasHostSettings(want.Task) && state.IsProject(want)             // see openRepeatedTargets
 	if d.Options.Rollback || d.byName[want.Annotations.Name].GetHostSettingsComplete() || keepsLocalNetworks || onlyLeaderAdds {
 		ctx = hostsettings.Allow(ctx)
 	}

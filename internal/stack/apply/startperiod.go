@@ -20,7 +20,7 @@ import (
 // that has been using it keeps it until the check kills a task. old is nil for a new service.
 func (d *Deployment) supplyStartPeriod(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
 	c := spec.GetTask().GetContainer()
-	if !state.FromCompose(spec) || d.hasFinalSpecs() || c == nil || c.Healthcheck != nil {
+	if !state.IsProject(spec) || d.hasFinalSpecs() || c == nil || c.Healthcheck != nil {
 		return
 	}
 	if old == nil || needsStartPeriod(s, old, spec) {

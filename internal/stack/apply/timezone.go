@@ -18,7 +18,7 @@ const timezoneFile = "/etc/timezone"
 // dropMissingTimezone removes the mount of timezoneFile from a project's service if a node that would need the file
 // lacks it. It returns the notes about that. old is nil for a new service.
 func (d *Deployment) dropMissingTimezone(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
-	if !state.FromCompose(spec) || !lookup.MountsSource(lookup.MountsOf(spec.Task), timezoneFile) {
+	if !state.IsProject(spec) || !lookup.MountsSource(lookup.MountsOf(spec.Task), timezoneFile) {
 		return nil
 	}
 	facts, running := d.FactsOf(spec.Annotations.Name), lookup.RunningTasks(s, old)

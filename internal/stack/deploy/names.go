@@ -17,7 +17,7 @@ const namePatience = time.Minute
 
 // lacksName reports whether s is a project's service that is on its way to its first running task.
 func (s *service) lacksName() bool {
-	if !state.FromCompose(s.declared.Spec) || s.job() {
+	if !state.IsProject(s.declared.Spec) || s.job() {
 		return false
 	}
 	if !s.state().watched() || s.state() == stateStalled {

@@ -279,7 +279,7 @@ func newSparing(undo, failed *skep.StackDeploy, files Files, written map[string]
 		if w.Target != nil && !(Member{Spec: w.Target}).runsOnce(p.order) {
 			p.reverted = append(p.reverted, name)
 		}
-		if !state.FromCompose(w.Deployed) || imageOf(w.Deployed.GetTask()) == imageOf(w.Target.GetTask()) {
+		if !state.IsProject(w.Deployed) || imageOf(w.Deployed.GetTask()) == imageOf(w.Target.GetTask()) {
 			continue
 		}
 		u := &upgrade{Written: w, name: name, data: lastingData(w.Deployed)}

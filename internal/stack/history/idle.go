@@ -49,5 +49,5 @@ func isIdle(content *skep.StackContent, name string) bool {
 		return false
 	}
 	spec := content.Services[i].Spec
-	return state.FromCompose(spec) && spec.GetReplicated() != nil && spec.GetReplicated().Replicas == 0
+	return state.IsProject(spec) && spec.GetReplicated() != nil && spec.GetReplicated().Replicas == 0
 }

@@ -92,7 +92,7 @@ func doubtQueryOf(s *store.Snapshot, service *skep.StackService) *skep.ImageQuer
 	spec := service.GetSpec()
 	old, _ := s.Services.Named(spec.GetAnnotations().GetName())
 	paths := doubtfulPaths(old, service, nil)
-	if len(paths) == 0 || !state.FromCompose(spec) {
+	if len(paths) == 0 || !state.IsProject(spec) {
 		return nil
 	}
 	return &skep.ImageQuery{Service: spec.Annotations.Name + " anonymous", Image: spec.Task.GetContainer().GetImage(), Folders: paths}

@@ -142,7 +142,7 @@ func vanishedPaths(s *store.Snapshot, service *skep.StackService) []string {
 // folderQueries returns the bound paths of a project's service with a final slash, if it could run on another machine.
 // A node calls such a path OTHER only if it is a folder on a network file system.
 func folderQueries(s *store.Snapshot, service *skep.StackService) (queries []string) {
-	if !state.FromCompose(service.GetSpec()) || !lookup.HasSeveralMachines(s) {
+	if !state.IsProject(service.GetSpec()) || !lookup.HasSeveralMachines(s) {
 		return nil
 	}
 	for _, p := range boundPaths(service) {
@@ -172,7 +172,7 @@ func networkPaths(s *store.Snapshot, answers []answer, service *skep.StackServic
 // longer matter, so it counts as mounted.
 func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	c := spec.GetTask().GetContainer()
-	if c.GetImage() == "" || !state.FromCompose(spec) {
+	if c.GetImage() == "" || !state.IsProject(spec) {
 		return nil
 	}
 	query := &skep.ImageQuery{Service: spec.GetAnnotations().GetName(), Image: c.Image}

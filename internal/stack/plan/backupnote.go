@@ -98,7 +98,7 @@ func wantsOptionalBackup(caller *rights.Caller, r *apply.Request, p *Prediction,
 func (p *Prediction) getsPulledImage(spec *api.ServiceSpec) bool {
 	old, existed := p.Before.Services.Named(spec.Annotations.Name)
 	written, exists := p.After.Services.Named(spec.Annotations.Name)
-	if !existed || !exists || !state.FromCompose(spec) {
+	if !existed || !exists || !state.IsProject(spec) {
 		return false
 	}
 	image := written.Spec.GetTask().GetContainer().GetImage()

@@ -106,7 +106,7 @@ func (d *dryDeployment) findCarries() (carries []carry) {
 		name := declared.Spec.Annotations.Name
 		written := d.written[name]
 		startsAnew := d.Options.Rollback || d.RenewalOf(name) != ""
-		if startsAnew || !state.FromCompose(written.GetSpec()) {
+		if startsAnew || !state.IsProject(written.GetSpec()) {
 			continue
 		}
 		for _, v := range d.sim.endingVolumes(written) {

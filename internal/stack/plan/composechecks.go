@@ -26,7 +26,7 @@ func (s *Planner) warnOfFailingChecks(ctx context.Context, r *apply.Request, p *
 	arriving := map[string]*api.ServiceSpec{}
 	for _, spec := range r.Specs() {
 		name := spec.Annotations.Name
-		if state.FromCompose(spec) && changes[name].GetAction() == skep.StackChange_CREATE {
+		if state.IsProject(spec) && changes[name].GetAction() == skep.StackChange_CREATE {
 			arriving[name] = spec
 		}
 	}

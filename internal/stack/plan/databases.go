@@ -29,7 +29,7 @@ func databaseWarnings(old, svc *api.Service) []string {
 		}
 		// Only a project has loopback ports: a stack would ignore the address.
 		loopback := fmt.Sprintf(`write "127.0.0.1:%d:%d"`, published, p.GetTargetPort())
-		if !state.FromCompose(svc.GetSpec()) {
+		if !state.IsProject(svc.GetSpec()) {
 			loopback += " and deploy with --compose"
 		}
 		warnings = append(warnings, fmt.Sprintf("port %d (%s) is published on all addresses, also past ufw; other services "+

@@ -60,7 +60,7 @@ func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	}
 	changed := slices.DeleteFunc(slices.Clone(c.Fields), func(f *skep.FieldChange) bool { return specdiff.SectionOf(f.Path) != specdiff.SectionTask })
 	before, after := old.GetSpec().GetTask().GetContainer(), svc.GetSpec().GetTask().GetContainer()
-	if len(changed) == 1 && state.FromCompose(svc.GetSpec()) && before.GetHealthcheck().GetStartPeriod().AsDuration() == 0 &&
+	if len(changed) == 1 && state.IsProject(svc.GetSpec()) && before.GetHealthcheck().GetStartPeriod().AsDuration() == 0 &&
 		after.GetHealthcheck().GetStartPeriod().AsDuration() == compose.DefaultStartPeriod {
 		remark.Add(c, remark.Remark{
 			Code: remark.StartPeriod, Severity: remark.Note,

@@ -27,7 +27,7 @@ import (
 // folder from Compose. For example, Compose kept a database in ./data on the server, and the user now deploys from a
 // laptop. If the folder matches but its Compose project has another name, the note is only a warning.
 func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
-	if !state.FromCompose(svc.GetSpec()) {
+	if !state.IsProject(svc.GetSpec()) {
 		return nil
 	}
 	old, _ := s.Before.Services.Named(store.NameOf(svc))

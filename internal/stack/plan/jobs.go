@@ -171,7 +171,7 @@ func (j jobReview) hasPendingRerun(name string, completedAt time.Time) bool {
 func reruns(r *apply.Request, due map[string]string) []string {
 	var names []string
 	for _, spec := range r.Specs() {
-		if name := spec.Annotations.Name; due[name] != "" && state.FromCompose(spec) {
+		if name := spec.Annotations.Name; due[name] != "" && state.IsProject(spec) {
 			names = append(names, name)
 		}
 	}

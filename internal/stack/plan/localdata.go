@@ -78,7 +78,7 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 		startsFirst := overlapped(replaced)
 		switch shared := claims.Shared(svc, t, old); {
 		case startsFirst && len(shared) > 0 && old.NodeId == t.NodeId:
-			if state.FromCompose(svc.GetSpec()) {
+			if state.IsProject(svc.GetSpec()) {
 				return "" // only the deploy that sets the order warns
 			}
 			return fmt.Sprintf("the update is start-first: two tasks share %s until the old one has stopped",
@@ -102,5 +102,5 @@ func (s *simulation) overlapIsRoutine(svc *api.Service) bool {
 		return true
 	}
 	old, _ := s.Before.Services.Get(svc.GetId())
-	return state.FromCompose(svc.GetSpec()) && old.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
+	return state.IsProject(svc.GetSpec()) && old.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
 }

@@ -91,7 +91,7 @@ func (d *dryDeployment) reviewLosses() []*skep.StackLoss {
 			warning := l.text
 			if slices.Contains(d.Options.AcceptedLosses, l.name) {
 				warning = l.acceptedText()
-			} else if state.FromCompose(declared.Spec) {
+			} else if state.IsProject(declared.Spec) {
 				refusing = append(refusing, &skep.StackLoss{Name: l.name, Service: name, Message: l.text})
 				continue
 			}

@@ -48,7 +48,7 @@ func dueRemounts(r *apply.Request, p *Prediction) (names []string) {
 	changes := serviceChanges(p.Plan.Changes)
 	for _, declared := range r.Services {
 		name := declared.Spec.Annotations.Name
-		if !state.FromCompose(declared.Spec) || replacesTasks(changes[name]) || !lookup.KeepsRunning(p.Before, name) {
+		if !state.IsProject(declared.Spec) || replacesTasks(changes[name]) || !lookup.KeepsRunning(p.Before, name) {
 			continue
 		}
 		old, _ := p.Before.Services.Named(name)

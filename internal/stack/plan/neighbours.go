@@ -78,7 +78,7 @@ func otherProject(r *apply.Request, before *store.Snapshot) (service, warning st
 // project's folder was renamed.
 func noteTwinStack(caller *rights.Caller, r *apply.Request, p *Prediction) {
 	isFirst := len(lookup.ServicesOf(p.Before, r.Options.Name)) == 0 && !r.Options.Rollback
-	if !isFirst || !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+	if !isFirst || !slices.ContainsFunc(r.Specs(), state.IsProject) {
 		return
 	}
 	var twins []string

@@ -35,7 +35,7 @@ func (d *dryDeployment) howToRemoveOrphans(spec *api.ServiceSpec) string {
 		names = append(names, store.NameOf(v))
 	}
 	how := "add --prune"
-	if state.FromCompose(spec) {
+	if state.IsProject(spec) {
 		how = "run 'swarmctl up' with --remove-orphans"
 	}
 	return fmt.Sprintf("if the service was renamed, %s, which removes %s", how, strings.Join(names, ", "))
@@ -103,7 +103,7 @@ func (d *dryDeployment) isPortBlocked(declared *skep.StackService, b binding, he
 	if b.inEndpoint && held.inEndpoint && (b.onMesh || held.onMesh) {
 		return true // the swarm reserves the port on every node
 	}
-	if !state.FromCompose(spec) || isScaledToZero(spec) {
+	if !state.IsProject(spec) || isScaledToZero(spec) {
 		return false
 	}
 	nodes := apply.NodesFor(d.sim.Before, spec)

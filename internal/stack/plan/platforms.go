@@ -50,7 +50,7 @@ func platformFault(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, h
 	}
 	allowed := slices.DeleteFunc(slices.Collect(s.Nodes.All()), func(n *api.Node) bool { return !isAllowed(n) })
 	noNodeHasIt := len(allowed) > 0 && !slices.ContainsFunc(allowed, func(n *api.Node) bool { return !lacksPlatform(n) })
-	if noNodeHasIt && state.FromCompose(spec) { // as with Docker, a stack file may wait for a node that joins later
+	if noNodeHasIt && state.IsProject(spec) { // as with Docker, a stack file may wait for a node that joins later
 		return fmt.Sprintf("%s, and no machine that may run it has that platform; choose an image for %s or, if the machine "+
 			"emulates the other platform, add 'platform: %s' to the service",
 			onlyFor(spec), platformOf(allowed[0]), describe.Platform(placement.Platforms[0]))

@@ -25,7 +25,7 @@ import (
 // storeDeployRecord stores the record of a running deploy in the fork, as the leader will. The scheduler learns from the
 // record which services are going to share a volume, and so must run on the same node.
 func (d *dryDeployment) storeDeployRecord(now time.Time) error {
-	if !slices.ContainsFunc(d.Specs(), state.FromCompose) {
+	if !slices.ContainsFunc(d.Specs(), state.IsProject) {
 		return nil
 	}
 	ctx := context.Background() // the caller's rights do not apply to the leader's records

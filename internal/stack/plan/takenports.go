@@ -66,7 +66,7 @@ func (s *Planner) checkTakenPorts(ctx context.Context, r *apply.Request, p *Pred
 			continue
 		}
 		text := check.describe(clashes)
-		deploysProject := state.FromCompose(spec) && !r.Options.Rollback
+		deploysProject := state.IsProject(spec) && !r.Options.Rollback
 		if deploysProject && !isScaledToZero(spec) && blocksEveryNode(clashes, nodes) {
 			text += "; " + check.remedy(spec, clashes, nodes[0])
 			problem := &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: text, PortTaken: true}

@@ -64,7 +64,7 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 				losses = append(losses, loss{name, d.sim.unmeasuredText(old, t, m)})
 			case i < 0:
 				continue
-			case state.FromCompose(written.Spec):
+			case state.IsProject(written.Spec):
 				losses = append(losses, d.lossOfUncarried(written, volumes[i])...)
 			case volumes[i].HasData && !d.sim.seemsCopied(volumes[i], m):
 				losses = append(losses, loss{name, d.sim.anonymousText(old, volumes[i], m)})

@@ -54,7 +54,7 @@ func lostValuesText(spec *api.ServiceSpec, variables []string, certain bool) str
 		values, them = "values of "+abridged(variables)+", which are", "them"
 	}
 	where := "in .env or the environment"
-	if !state.FromCompose(spec) { // .env is not read
+	if !state.IsProject(spec) { // .env is not read
 		where = "with --env-file or in the environment"
 	}
 	text := fmt.Sprintf("lose the %s not set here, as in a clone without .env; set %s %s", values, them, where)

@@ -30,7 +30,7 @@ func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*sto
 }
 
 func hasData(spec *api.ServiceSpec) bool {
-	hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
+	hasFolder := state.IsProject(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
 	return hasFolder || claims.MayHaveLocalData(spec.GetTask()) || slices.ContainsFunc(lookup.MountsOf(spec.GetTask()), isNamedVolume)
 }
 
@@ -131,7 +131,7 @@ func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote
 		slices.Sort(silent)
 		return []volumeNote{{text: fmt.Sprintf("the external volume %s is on no node that reports its volumes; "+
 			"if it is on %s, constrain the service to that node", name, strings.Join(silent, " or "))}}
-	case state.FromCompose(svc.GetSpec()):
+	case state.IsProject(svc.GetSpec()):
 		return []volumeNote{{text: fmt.Sprintf("the external volume %s exists on no node; %s", name, remedy), refuses: true}}
 	default:
 		return []volumeNote{{text: fmt.Sprintf("the external volume %s exists on no node, "+

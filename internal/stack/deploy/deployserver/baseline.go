@@ -36,7 +36,7 @@ const maxUsualPorts = 20
 // baselineOf measures the baseline for a Compose project. It returns an empty baseline for a stack from 'stack deploy',
 // whose deploy does not check sites.
 func (l *Leader) baselineOf(ctx context.Context, r *apply.Request) (b baseline) {
-	if !slices.ContainsFunc(r.Specs(), state.FromCompose) {
+	if !slices.ContainsFunc(r.Specs(), state.IsProject) {
 		return b
 	}
 	s := l.planner.Store.Read()

@@ -123,7 +123,7 @@ func canComplete(spec *api.ServiceSpec) bool {
 		return !state.Scheduled(spec)
 	}
 	policy := spec.GetTask().GetRestart()
-	return !state.FromCompose(spec) && policy != nil && policy.Condition != api.RestartPolicy_ANY
+	return !state.IsProject(spec) && policy != nil && policy.Condition != api.RestartPolicy_ANY
 }
 
 // runUnderWay reports whether the current run of v has started, or is about to, and since when. A run that has failed

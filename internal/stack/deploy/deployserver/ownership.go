@@ -22,7 +22,7 @@ func (l *Leader) classifyImages(d *skep.StackDeploy, s *store.Snapshot, p *plan.
 	reports := claims.NewIndex(s)
 	for _, part := range d.Services {
 		written, exists := p.After.Services.Named(part.Name)
-		if !exists || !part.Changed || !state.FromCompose(written.Spec) {
+		if !exists || !part.Changed || !state.IsProject(written.Spec) {
 			continue
 		}
 		if d.Unattended != nil && !slices.Contains(d.Unattended.Updated, part.Name) {

@@ -37,7 +37,7 @@ func LastingObstacle(s *store.Snapshot, stack string, updated []string) string {
 		last = deploys[len(deploys)-1]
 	}
 	draft := &skep.StackDeploy{Stack: stack, Listening: last.Listening}
-	if slices.ContainsFunc(before.Specs(), state.FromCompose) {
+	if slices.ContainsFunc(before.Specs(), state.IsProject) {
 		draft.Sites = sitesOf(s, stack)
 	}
 	draft.Unattended = &skep.UnattendedDeploy{Updated: updated, Sites: draft.Sites}

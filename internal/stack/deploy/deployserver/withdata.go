@@ -254,7 +254,7 @@ func (b *dataRollback) deploy(ctx context.Context) error {
 		return model.Errorf(model.Invalid, "%s %.80s: %s", first.Kind, first.Name, first.Message)
 	}
 	options := proto.CloneOf(b.request.Options.Deploy)
-	options.Up = slices.ContainsFunc(r.Specs(), state.FromCompose) // no site works now, and only up awaits such sites
+	options.Up = slices.ContainsFunc(r.Specs(), state.IsProject) // no site works now, and only up awaits such sites
 	files := deploy.Files{Options: r.Options, Services: r.Services}
 	d := deploy.NewRecord(b.record.Id, files, options, p.Plan, b.planner.Now())
 	d.Caller = b.record.Caller
