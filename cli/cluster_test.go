@@ -83,7 +83,8 @@ func TestHealthJSON(t *testing.T) {
 		if err := json.Unmarshal([]byte(r.out), &h); err != nil {
 			t.Fatalf("%v in %s", err, r.out)
 		}
-		if r.status != command.ExitFailed || r.errs != "" || h.State != "CRITICAL" || len(h.Managers) != 3 || h.Managers[2].Reachability != "UNREACHABLE" || len(h.Problems) != 1 || h.Problems[0].Next == "" {
+		if r.status != command.ExitFailed || r.errs != "" || h.State != "CRITICAL" ||
+			len(h.Managers) != 3 || h.Managers[2].Reachability != "UNREACHABLE" || len(h.Problems) != 1 || h.Problems[0].Next == "" {
 			t.Errorf("exit status %d, got %+v, want three managers, of which the last is unreachable, and one problem", r.status, h)
 		}
 	})
@@ -129,7 +130,8 @@ func TestClusterInspect(t *testing.T) {
 			c.RootCa.RootRotation, c.RootCa.CaKey = &api.RootRotation{CaCert: newRoot(t), CaKey: []byte("KEY")}, []byte("KEY")
 		})
 		s.converge("w1")
-		s.ctl("cluster", "inspect").expect(t, command.ExitOK, "Root rotation:         1/4 nodes rotated; waiting for host-m1, host-m2, host-m3\n", "Autolock:              yes")
+		s.ctl("cluster", "inspect").expect(t, command.ExitOK,
+			"Root rotation:         1/4 nodes rotated; waiting for host-m1, host-m2, host-m3\n", "Autolock:              yes")
 		r := s.ctl("cluster", "inspect", "-o", "json")
 		r.expect(t, command.ExitOK, `"auto_lock_managers": true`, `"root_rotation": {`)
 		if strings.Contains(r.out, "ca_key") {
@@ -307,12 +309,14 @@ func TestRotateCAToGivenRoot(t *testing.T) {
 		if r := s.clusterNow().RootCa.RootRotation; string(r.CaKey) != "KEY" {
 			t.Errorf("the rotation is %v, want the key that was given", r)
 		}
-		s.ctl("cluster", "rotate-ca", "-d", "--ca-cert", cert, "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, command.ExitOK, ca.HashOf(bundle)+"\n")
+		s.ctl("cluster", "rotate-ca", "-d", "--ca-cert", cert, "--external-ca", "protocol=cfssl,url=https://a/b").
+			expect(t, command.ExitOK, ca.HashOf(bundle)+"\n")
 		if got := s.clusterNow().Spec.CaConfig.ExternalCas; len(got) != 1 || got[0].Url != "https://a/b" {
 			t.Errorf("external CAs are %v, want the one that was given", got)
 		}
 		s.ctl("cluster", "rotate-ca", "--ca-key", key).expect(t, command.ExitError, "--ca-key requires --ca-cert")
-		s.ctl("cluster", "rotate-ca", "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, command.ExitError, "--external-ca requires --ca-cert")
+		s.ctl("cluster", "rotate-ca", "--external-ca", "protocol=cfssl,url=https://a/b").
+			expect(t, command.ExitError, "--external-ca requires --ca-cert")
 		s.ctl("cluster", "rotate-ca", "--cancel", "--ca-cert", cert).expect(t, command.ExitError, "--cancel cannot be combined")
 		s.ctl("cluster", "rotate-ca", "--ca-cert", filepath.Join(dir, "none")).expect(t, command.ExitError, "--ca-cert: open ")
 	})
@@ -322,7 +326,8 @@ func TestWorkerLeave(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.node.NodeId, s.node.Manager, s.node.Leader, s.node.Addr = "w1", false, false, "" })
 		r := s.ctl("cluster", "leave")
-		r.expect(t, command.ExitOK, "This node has left the swarm.\n", "leave: stops its tasks\n", "leave: leaves the other managers\n", "leave: removes what is on disk\n")
+		r.expect(t, command.ExitOK, "This node has left the swarm.\n",
+			"leave: stops its tasks\n", "leave: leaves the other managers\n", "leave: removes what is on disk\n")
 		if len(s.left) != 1 || s.left[0].Force {
 			t.Errorf("received %v, want one request without force", s.left)
 		}

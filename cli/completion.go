@@ -55,7 +55,7 @@ func completer(a *command.App, kind string) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 		defer cancel()
-		a.Conn.Command, a.Conn.Notices, a.Conn.Unattended = ctx, io.Discard, true
+		a.Conn.DialContext, a.Conn.Notices, a.Conn.Unattended = ctx, io.Discard, true
 		names := slices.DeleteFunc(namesOfKind(ctx, a, c, kind), func(name string) bool {
 			plain := name != "" && escape.Argument(name) == name // the shell evaluates completions
 			return !plain || !strings.HasPrefix(name, prefix) || slices.Contains(args, name)

@@ -113,7 +113,8 @@ func TestLogsJoinPartsAndFailAfterNotice(t *testing.T) {
 			first, logLine("t1", 1, "line\n"), logstream.Notice(first.GetContext(), time.Unix(2, 0), "gap\x1b"), logLine("t1", 3, "end"),
 		}}}})
 		r := s.ctl("service", "logs", "web")
-		if r.status != command.ExitError || r.out != "web.1@host-m1 | one line\nweb.1@host-m1 | end\n" || !strings.HasPrefix(r.errs, "web.1@host-m1 | skep: gap\\x1b\nError: incomplete") {
+		if r.status != command.ExitError || r.out != "web.1@host-m1 | one line\nweb.1@host-m1 | end\n" ||
+			!strings.HasPrefix(r.errs, "web.1@host-m1 | skep: gap\\x1b\nError: incomplete") {
 			t.Errorf("exit status %d, got\n%s%s", r.status, r.out, r.errs)
 		}
 	})

@@ -28,7 +28,7 @@ func Main(ctx context.Context, args []string, streams output.Streams) int {
 }
 
 func run(ctx context.Context, a *command.App, args []string) int {
-	a.Conn.Command, a.NewRoot = ctx, newRootCommand
+	a.Conn.DialContext, a.NewRoot = ctx, newRootCommand
 	root := newRootCommand(a)
 	command.AcceptDays(root)
 	root.SetArgs(stackcmd.ExpandProjectFlags(root, args))

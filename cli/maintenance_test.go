@@ -16,7 +16,7 @@ import (
 	"skep/store"
 )
 
-// RunOn stores a service whose replicas all run on one node.
+// runOn stores a service whose replicas all run on one node.
 func (s *swarm) runOn(node, name string, replicas uint64, mounts ...*api.Mount) {
 	task := &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "image", Mounts: mounts}}}
 	s.write(func(tx *store.Tx) error {

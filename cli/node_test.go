@@ -59,7 +59,8 @@ func TestPromoteWaitsForVoter(t *testing.T) {
 		s.after(5*time.Second, func() { s.member("w1", func(m *insight.Member) { m.Learner = false }) })
 		start := time.Now()
 		r := s.ctl("node", "promote", "host-w1")
-		r.expect(t, command.ExitOK, "host-w1: obtaining a manager certificate\n", "host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
+		r.expect(t, command.ExitOK, "host-w1: obtaining a manager certificate\n",
+			"host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
 			"host-w1: catching up: 1 entry to go; timeout in 9m57s\n", "host-w1: catching up; timeout in ", "host-w1: is a voting manager\n")
 		if waited := time.Since(start); waited != 5*time.Second || r.out != "" {
 			t.Errorf("returned after %s with %q, want 5s and nothing", waited, r.out)
@@ -98,7 +99,8 @@ func TestPromoteSeveralNodes(t *testing.T) {
 			s.after(2*time.Second, func() { s.member(id, func(m *insight.Member) { m.Learner = false }) })
 		}
 		start := time.Now()
-		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, command.ExitNotFound, "host-w1: is a voting manager\n", "host-w2: is a voting manager\n", `node "nobody" not found`)
+		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, command.ExitNotFound, "host-w1: is a voting manager\n",
+			"host-w2: is a voting manager\n", `node "nobody" not found`)
 		if waited := time.Since(start); waited != 2*time.Second {
 			t.Errorf("took %s, want 2s for both", waited)
 		}
@@ -113,7 +115,8 @@ func TestPromoteReportsObstacles(t *testing.T) {
 		s.after(3*time.Second, func() {
 			s.editNode("w1", func(n *api.Node) { n.Spec.DesiredRole = api.NodeRole_WORKER })
 		})
-		s.ctl("node", "promote", "w1").expect(t, command.ExitFailed, "host-w1: waiting for the node: it is down\n", "host-w1: waiting for a manager: no manager leads", "Error: node host-w1 was demoted while waiting")
+		s.ctl("node", "promote", "w1").expect(t, command.ExitFailed, "host-w1: waiting for the node: it is down\n",
+			"host-w1: waiting for a manager: no manager leads", "Error: node host-w1 was demoted while waiting")
 		s.after(time.Second, func() { s.write(func(tx *store.Tx) error { return tx.Remove(store.KindNode, "w1") }) })
 		s.ctl("node", "promote", "w1").expect(t, command.ExitNotFound, "Error: node host-w1 was removed while waiting")
 	})
@@ -123,7 +126,8 @@ func TestPromoteInterrupted(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s.after(time.Second, cancel)
-		s.with(ctx, "", "node", "promote", "w1").expect(t, command.ExitInterrupted, "interrupted; the operation continues in the background, see 'swarmctl node inspect host-w1'")
+		s.with(ctx, "", "node", "promote", "w1").expect(t, command.ExitInterrupted,
+			"interrupted; the operation continues in the background, see 'swarmctl node inspect host-w1'")
 		if s.nodeNow("w1").Spec.DesiredRole != api.NodeRole_MANAGER {
 			t.Error("the promotion was reverted")
 		}
@@ -135,7 +139,8 @@ func TestDemoteWaitsForWorker(t *testing.T) {
 		s.after(1*time.Second, func() { s.locked(func() { s.raft.Leader = 2 }) })
 		s.after(2*time.Second, func() { s.depart("m1") })
 		s.after(3*time.Second, s.becomes("m1", api.NodeRole_WORKER))
-		s.ctl("node", "demote", "m1").expect(t, command.ExitOK, "host-m1: transferring leadership\n", "host-m1: leaving the raft group\n", "host-m1: left the raft group\n", "host-m1: is a worker\n")
+		s.ctl("node", "demote", "m1").expect(t, command.ExitOK, "host-m1: transferring leadership\n",
+			"host-m1: leaving the raft group\n", "host-m1: left the raft group\n", "host-m1: is a worker\n")
 		s.ctl("node", "demote", "w1").expect(t, command.ExitError, "Error: node host-w1 is already a worker\n")
 	})
 }

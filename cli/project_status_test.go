@@ -44,7 +44,8 @@ func TestProjectStatus(t *testing.T) {
 		s.everyday("up", "-m", "first").expect(t, command.ExitOK)
 		status("-papp").expect(t, command.ExitOK, "Stack app: no problems", "db", "1/1", "m1", "revision 1", ": first", "Last backup: none")
 		s.everyday("ps", "postgres").lacks(t, "web", "Error")
-		s.ctlAs("eye", &skep.Rights{Role: skep.Rights_READ}, "status").expect(t, command.ExitOK, "The swarm: 1 problem", "unpaired", "app", "revision 1", "m1")
+		s.ctlAs("eye", &skep.Rights{Role: skep.Rights_READ}, "status").
+			expect(t, command.ExitOK, "The swarm: 1 problem", "unpaired", "app", "revision 1", "m1")
 		ci := s.deployUser()
 		ci("-p", "app", "status").expect(t, command.ExitOK, "not everything was checked", "Not checked: the health")
 

@@ -30,7 +30,8 @@ func TestSiteGetsTheRetryOnlyFromAProxyThatHasIt(t *testing.T) {
 		} {
 			withoutSocket := strings.Replace(https.Proxy(), "- /var/run/docker.sock:/var/run/docker.sock", "", 1)
 			s.write("proxy.yml", strings.Replace(withoutSocket, c.from, c.to, 1))
-			expect(s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")), command.ExitOK, "")
+			expect(s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never",
+				"-c", filepath.Join(s.dir, "proxy.yml")), command.ExitOK, "")
 			expect(s.stack("deploy", "--compose"), command.ExitOK, c.says)
 			services, err := command.StackServices(s.t.Context(), s.Machine(s.via).Client().Control, "app")
 			if err != nil || services[0].Spec.Annotations.Labels["traefik.http.services.x-skep-app_web.middlewares"] != c.middlewares {
@@ -45,7 +46,8 @@ func TestSiteGetsTheRetryOnlyFromAProxyThatHasIt(t *testing.T) {
 func TestSiteWithHTTP2GetsNoRetry(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("proxy.yml", strings.Replace(https.Proxy(), "- /var/run/docker.sock:/var/run/docker.sock", "", 1))
-		if r := s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never", "-c", filepath.Join(s.dir, "proxy.yml")); r.status != command.ExitOK {
+		if r := s.ctl("stack", "deploy", "--compose", "--detach", "--resolve-image", "never",
+			"-c", filepath.Join(s.dir, "proxy.yml")); r.status != command.ExitOK {
 			s.t.Fatalf("got %+v", r)
 		}
 		for _, c := range []struct{ scheme, middlewares string }{{"http", "next-replica@file"}, {"h2c", ""}, {"https", ""}} {

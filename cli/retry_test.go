@@ -28,13 +28,18 @@ func TestRetryingConn(t *testing.T) {
 		asked    int
 		took     time.Duration
 	}{
-		{"another manager leads soon", electing.Err(), 0, 1300 * time.Millisecond, command.ExitOK, "The swarm cannot handle the request yet; retrying for 5s\n", 4, 1500 * time.Millisecond},
-		{"no other manager can lead", electing.Err(), 0, time.Minute, command.ExitUnavailable, "Error: the swarm has no leader\n", 11, 5 * time.Second},
+		{"another manager leads soon", electing.Err(), 0, 1300 * time.Millisecond, command.ExitOK,
+			"The swarm cannot handle the request yet; retrying for 5s\n", 4, 1500 * time.Millisecond},
+		{"no other manager can lead", electing.Err(), 0, time.Minute, command.ExitUnavailable,
+			"Error: the swarm has no leader\n", 11, 5 * time.Second},
 		{"another manager leads while this one waits", electing.Err(), 4 * time.Second, 2 * time.Second, command.ExitOK, "", 1, 4 * time.Second},
 		{"leader steps down", electing.Err(), 1500 * time.Millisecond, 3 * time.Second, command.ExitOK, "retrying", 2, 3500 * time.Millisecond},
-		{"the manager has waited for a leader itself", electing.Err(), 4 * time.Second, time.Minute, command.ExitUnavailable, "Error: the swarm has no leader\n", 1, 4 * time.Second},
-		{"nothing listens", status.Error(codes.Unavailable, "connection error"), 0, time.Minute, command.ExitUnavailable, "Error: connection error\n", 1, 0},
-		{"connection lost with unknown outcome", status.Error(codes.Unavailable, "error reading from server: EOF"), 0, time.Minute, command.ExitUnavailable, "EOF", 1, 0},
+		{"the manager has waited for a leader itself", electing.Err(), 4 * time.Second, time.Minute, command.ExitUnavailable,
+			"Error: the swarm has no leader\n", 1, 4 * time.Second},
+		{"nothing listens", status.Error(codes.Unavailable, "connection error"), 0, time.Minute, command.ExitUnavailable,
+			"Error: connection error\n", 1, 0},
+		{"connection lost with unknown outcome", status.Error(codes.Unavailable, "error reading from server: EOF"), 0, time.Minute, command.ExitUnavailable,
+			"EOF", 1, 0},
 		{"manager reports unknown outcome", status.Error(codes.Unknown, "outcome unknown"), 0, time.Minute, command.ExitError, "outcome unknown", 1, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {

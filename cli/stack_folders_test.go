@@ -274,7 +274,8 @@ func TestDeployOfAnEmptyFileOnAManager(t *testing.T) {
 func TestDeployNamesTheBuildFlag(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("stack.yml", `services: {web: {image: missing, build: .}}`)
-		s.stack("deploy", "--compose").expect(t, command.ExitFailed, "No such image", "Error: the image missing:latest was not built, because its service also sets image; to build it, add --build")
+		s.stack("deploy", "--compose").expect(t, command.ExitFailed, "No such image",
+			"Error: the image missing:latest was not built, because its service also sets image; to build it, add --build")
 		s.write("stack.yml", `services: {web: {image: crash, build: .}}`)
 		failed := s.stack("deploy", "--compose")
 		failed.expect(t, command.ExitFailed)

@@ -32,7 +32,7 @@ func (s *stackSwarm) expectHistory(want ...string) {
 	}
 	var got []string
 	for _, r := range history.Revisions {
-		got = append(got, fmt.Sprintf("%d %s: %s", r.Number, describe.RevisionAction(r), output.Title(r.Outcome)))
+		got = append(got, fmt.Sprintf("%d %s: %s", r.Number, describe.RevisionAction(r), output.EnumTitle(r.Outcome)))
 	}
 	if !slices.Equal(got, want) {
 		s.t.Fatalf("the history is %q, want %q", got, want)

@@ -287,7 +287,8 @@ func TestSwarmctlRunsADeployThatTheLeaderDoesNot(t *testing.T) {
 			expect(s.t, command.ExitFailed, "Removed service app_added", "waits despite --detach", "| line 32", "was rolled back to revision 1")
 		s.expectImages("db=slow:1", "web=web:1")
 		s.expectNames("service", "app_db", "app_other", "app_web")
-		deploy(fmt.Sprintf(orderedStack, 3, "web:3"), "--detach", "--prune").expect(s.t, command.ExitOK, "Updated service app_web", "Removed service app_other")
+		deploy(fmt.Sprintf(orderedStack, 3, "web:3"), "--detach", "--prune").
+			expect(s.t, command.ExitOK, "Updated service app_web", "Removed service app_other")
 		s.Wait(time.Minute)
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded", "4 Deploy: Succeeded")
 		ctl("stack", "wait", "app").expect(s.t, command.ExitError, command.ErrTooOld.Error())

@@ -49,7 +49,8 @@ services:
 		added := s.deploy(file+"    cpu_shares: 2\n", "--compose")
 		added.expect(t, command.ExitOK, "cpu_shares")
 		added.lacks(t, notes...)
-		s.ctl("stack", "config", "--compose", "-c", filepath.Join(s.dir, "stack.yml"), "app").expect(t, command.ExitOK, notes[0], "NOT_5)", notes[1], notes[2])
+		s.ctl("stack", "config", "--compose", "-c", filepath.Join(s.dir, "stack.yml"), "app").
+			expect(t, command.ExitOK, notes[0], "NOT_5)", notes[1], notes[2])
 	})
 }
 

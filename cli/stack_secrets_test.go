@@ -23,7 +23,8 @@ func TestRollbackSaysThatASecretKeepsItsValue(t *testing.T) {
 		up("web:1", "first")
 		up("web:1", "second")
 		s.everyday("rollback", "-y").expect(t, command.ExitError, "put it back into the secret's file", "nothing was changed")
-		s.everyday("rollback", "-y", "--to", "1").expect(t, command.ExitOK, "matches revision 1"+kept, "back at revision 1"+kept, "put it back into the secret's file")
+		s.everyday("rollback", "-y", "--to", "1").
+			expect(t, command.ExitOK, "matches revision 1"+kept, "back at revision 1"+kept, "put it back into the secret's file")
 		up("web:2", "second")
 		s.everyday("rollback", "-y", "--to", "2").lacks(t, "app_password")
 		up("web:3", "third") // deletes the first version

@@ -62,7 +62,8 @@ func TestStackPlanPredictsAFailingUpdate(t *testing.T) {
 		s.deploy("services: {web: {image: web, deploy: {replicas: 3}}}")
 		s.write("stack.yml", "services: {web: {image: web, deploy: {replicas: 3, resources: {reservations: {cpus: '100'}}}}}")
 		s.stack("plan").expect(s.t, command.ExitChanges, "1 task cannot be placed", "the update would pause", "0 restart")
-		s.stack("deploy", "--timeout", "1m").expect(s.t, command.ExitTimeout, "Warning: service app_web: 1 task cannot be placed", "timed out after 1m0s", "insufficient resources")
+		s.stack("deploy", "--timeout", "1m").expect(s.t, command.ExitTimeout, "Warning: service app_web: 1 task cannot be placed",
+			"timed out after 1m0s", "insufficient resources")
 		s.write("stack.yml", "services: {web: {image: web, deploy: {replicas: 3}}}")
 		s.stack("plan").lacks(s.t, "cannot be placed")
 		s.stack("deploy").expect(s.t, command.ExitOK)
@@ -201,7 +202,8 @@ func TestStackVersionsSecretsAndConfigs(t *testing.T) {
 		s.write("conf", "two")
 		s.write("password", "hunter2")
 		r := s.stack("plan")
-		r.expect(s.t, command.ExitChanges, "~ secret app_password: new version app_password.v2", "~ config app_conf: new version app_conf.v2", "app_web: restarts 2 tasks")
+		r.expect(s.t, command.ExitChanges, "~ secret app_password: new version app_password.v2",
+			"~ config app_conf: new version app_conf.v2", "app_web: restarts 2 tasks")
 		r.lacks(s.t, "hunter", "app_other")
 		s.deploy(filesStack)
 		s.deploy(filesStack) // must not replace the rollback target
@@ -218,7 +220,8 @@ func TestStackVersionsSecretsAndConfigs(t *testing.T) {
 		s.deploy(filesStack).lacks(s.t, "new version")
 
 		s.write("conf", "three")
-		s.deploy(filesStack).expect(s.t, command.ExitOK, "new version app_conf.v3", "Removed unused secret app_password\n", "Removed unused config app_conf\n")
+		s.deploy(filesStack).expect(s.t, command.ExitOK, "new version app_conf.v3",
+			"Removed unused secret app_password\n", "Removed unused config app_conf\n")
 		s.expectNames("config", "app_conf.v2", "app_conf.v3")
 		s.expectNames("secret", "app_password.v2")
 
@@ -226,7 +229,8 @@ func TestStackVersionsSecretsAndConfigs(t *testing.T) {
 		s.ctl("config", "create", "app_conf", s.dir+"/conf", "--label", model.StackLabel+"=app").expect(s.t, command.ExitOK)
 		s.stack("plan").expect(s.t, command.ExitOK)
 
-		s.ctl("stack", "rm", "app").expect(s.t, command.ExitOK, "Removed service app_web", "Removed config app_conf.v3", "Removed network app_default")
+		s.ctl("stack", "rm", "app").expect(s.t, command.ExitOK, "Removed service app_web", "Removed config app_conf.v3",
+			"Removed network app_default")
 		s.expectTaskCount("", 0)
 		s.expectNames("secret")
 		s.ctl("stack", "rm", "app").expect(s.t, command.ExitNotFound)

@@ -266,7 +266,7 @@ func (c *control) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest
 	return &api.UpdateClusterResponse{Cluster: got.GetCluster()}, err
 }
 
-// NewRoot makes a root certificate.
+// newRoot makes a root certificate.
 func newRoot(t *testing.T) []byte {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

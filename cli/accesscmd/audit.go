@@ -13,6 +13,7 @@ import (
 	"skep/cli/output"
 )
 
+// NewAuditCommand returns "swarmctl audit".
 func NewAuditCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "audit", Short: "Show who changed what, denials, sessions and access to credentials", Args: command.Arguments(0, 0),
@@ -40,10 +41,10 @@ func printAudit(c *output.Console, entries []*skep.AuditEntry) error {
 	if c.Format == "json" {
 		return output.WriteJSONArray(c.Out, entries)
 	}
-	return output.Rows(c, entries, []output.Column[*skep.AuditEntry]{
+	return output.PrintTable(c, entries, []output.Column[*skep.AuditEntry]{
 		{Title: "TIME", Value: func(e *skep.AuditEntry) string { return e.Time.AsTime().Format(time.RFC3339) }},
 		{Title: "USER", Value: func(e *skep.AuditEntry) string { return userText(e.User, e.UserId) }},
-		{Title: "TYPE", Value: func(e *skep.AuditEntry) string { return output.Title(e.Type) }},
+		{Title: "TYPE", Value: func(e *skep.AuditEntry) string { return output.EnumTitle(e.Type) }},
 		{Title: "ACTION", Value: (*skep.AuditEntry).GetAction},
 		{Title: "DETAIL", Value: auditDetail},
 	})

@@ -16,8 +16,9 @@ import (
 	"skep/model"
 )
 
+// NewContextCommand returns "swarmctl context" and its subcommands.
 func NewContextCommand(a *command.App) *cobra.Command {
-	return command.Group("context", "Manage the swarms that swarmctl connects to",
+	return command.NewGroup("context", "Manage the swarms that swarmctl connects to",
 		newContextCreateCommand(a), newContextListCommand(a), newContextUseCommand(a), newContextRemoveCommand(a))
 }
 
@@ -97,7 +98,7 @@ func newContextListCommand(a *command.App) *cobra.Command {
 			encoder.SetIndent("", "  ")
 			return encoder.Encode(items)
 		}
-		return output.Rows(a.Console, items, []output.Column[row]{
+		return output.PrintTable(a.Console, items, []output.Column[row]{
 			{Title: "NAME", Value: func(r row) string {
 				if r.Current {
 					return r.Name + " *"

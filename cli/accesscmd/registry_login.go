@@ -15,8 +15,9 @@ import (
 	"skep/internal/sys/escape"
 )
 
+// NewRegistryCommand returns "swarmctl registry" and its subcommands.
 func NewRegistryCommand(a *command.App) *cobra.Command {
-	return command.Group("registry", "Manage the logins with which nodes pull images",
+	return command.NewGroup("registry", "Manage the logins with which nodes pull images",
 		newRegistryLoginCommand(a), newRegistryListCommand(a), newRegistryLogoutCommand(a))
 }
 

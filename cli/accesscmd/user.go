@@ -23,8 +23,9 @@ import (
 	"skep/internal/access/rights"
 )
 
+// NewUserCommand returns "swarmctl user" and its subcommands.
 func NewUserCommand(a *command.App) *cobra.Command {
-	return command.Group("user", "Manage the users of the user port",
+	return command.NewGroup("user", "Manage the users of the user port",
 		newUserCreateCommand(a), newUserListCommand(a), newUserRenewCommand(a), newUserUpdateCommand(a),
 		newUserRemoveCommand(a))
 }
@@ -204,6 +205,7 @@ func newUserRemoveCommand(a *command.App) *cobra.Command {
 	}
 }
 
+// NewWhoAmICommand returns "swarmctl whoami".
 func NewWhoAmICommand(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "whoami", Short: "Show the user and rights that the server sees", Args: command.Arguments(0, 0),

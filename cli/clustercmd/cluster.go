@@ -21,8 +21,9 @@ import (
 
 const clusterName = "default"
 
+// NewClusterCommand returns "swarmctl cluster" and its subcommands.
 func NewClusterCommand(a *command.App) *cobra.Command {
-	return command.Group("cluster", "Manage the swarm",
+	return command.NewGroup("cluster", "Manage the swarm",
 		newClusterInitCommand(a), newClusterHealthCommand(a), newClusterInspectCommand(a), newClusterListCommand(a), newClusterUpdateCommand(a),
 		newClusterJoinTokenCommand(a), newClusterRotateCACommand(a), newClusterUnlockKeyCommand(a),
 		newClusterUnlockCommand(a), newClusterBackupCommand(a), newClusterLeaveCommand(a),
@@ -60,10 +61,14 @@ func newClusterListCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.List(a.Console, options, r.Clusters, output.Listing[*api.Cluster]{Filters: supported, Labels: output.SpecLabels[*api.Cluster], Columns: []output.Column[*api.Cluster]{
-				{Title: "ID", Value: (*api.Cluster).GetId},
-				{Title: "NAME", Value: func(c *api.Cluster) string { return c.GetSpec().GetAnnotations().GetName() }},
-			}})
+			listing := output.Listing[*api.Cluster]{
+				Filters: supported, Labels: output.SpecLabels[*api.Cluster],
+				Columns: []output.Column[*api.Cluster]{
+					{Title: "ID", Value: (*api.Cluster).GetId},
+					{Title: "NAME", Value: func(c *api.Cluster) string { return c.GetSpec().GetAnnotations().GetName() }},
+				},
+			}
+			return output.List(a.Console, options, r.Clusters, listing)
 		},
 	}
 	output.AddListFlags(c, &options, supported)
@@ -90,14 +95,14 @@ func newClusterInspectCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			rotation := rotation(c.Context(), a.Conn, cluster)
+			rotation := fetchRotation(c.Context(), a.Conn, cluster)
 			return output.Inspect(a.Console, cluster, func(s *output.Summary) { summarizeCluster(s, cluster, r.Nodes, rotation) })
 		},
 	}
 }
 
-// rotation describes the root CA rotation in progress, or returns "" if there is none.
-func rotation(ctx context.Context, c *command.Connection, cluster *api.Cluster) string {
+// fetchRotation describes the root CA rotation in progress, or returns "" if there is none.
+func fetchRotation(ctx context.Context, c *command.Connection, cluster *api.Cluster) string {
 	if cluster.GetRootCa().GetRootRotation() == nil {
 		return ""
 	}

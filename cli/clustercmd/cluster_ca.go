@@ -134,7 +134,8 @@ func finishRotation(ctx context.Context, a *command.App, c *api.Cluster, flags c
 	})
 	switch {
 	case command.IsUnimplemented(err):
-		return command.Exitf(command.ExitError, "the rotation has started, but this manager cannot report its progress: %s\nSee 'swarmctl cluster inspect'.", status.Convert(err).Message())
+		return command.Exitf(command.ExitError,
+			"the rotation has started, but this manager cannot report its progress: %s\nSee 'swarmctl cluster inspect'.", status.Convert(err).Message())
 	case err == nil:
 		fmt.Fprintln(a.Out, target)
 	}

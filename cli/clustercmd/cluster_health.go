@@ -36,7 +36,7 @@ if there is no leader, and 0 otherwise. With --strict, it is also 3 if there is 
 			}
 			health, err := insight.ClusterHealth(c.Context(), &skep.ClusterHealthRequest{})
 			if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded {
-				health = leaderless(c.Context(), a.Conn, err)
+				health = leaderlessHealth(c.Context(), a.Conn, err)
 			}
 			if health == nil {
 				return err
@@ -60,9 +60,9 @@ if there is no leader, and 0 otherwise. With --strict, it is also 3 if there is 
 	return c
 }
 
-// leaderless builds a health report from the local node's status, for use when there is no leader.
+// leaderlessHealth builds a health report from the local node's status, for use when there is no leader.
 // It returns nil if the local node does not respond either.
-func leaderless(ctx context.Context, c *command.Connection, reason error) *skep.ClusterHealthResponse {
+func leaderlessHealth(ctx context.Context, c *command.Connection, reason error) *skep.ClusterHealthResponse {
 	local, err := c.Local()
 	if err != nil {
 		return nil
@@ -88,7 +88,7 @@ func printHealth(c *output.Console, now time.Time, h *skep.ClusterHealthResponse
 	fmt.Fprintln(c.Out, escape.Line(h.Verdict))
 	if len(h.Managers) > 0 {
 		fmt.Fprintln(c.Out)
-		if err := output.Rows(c, h.Managers, healthColumns(now)); err != nil {
+		if err := output.PrintTable(c, h.Managers, healthColumns(now)); err != nil {
 			return err
 		}
 	}

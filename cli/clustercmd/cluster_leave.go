@@ -125,7 +125,8 @@ func describeLeave(h *skep.ClusterHealthResponse, nodeID string) (text string, l
 	case voters == 0:
 		return "it is the only one. Leaving destroys the swarm with its services, secrets, configs and certificates, and disconnects all workers.", true
 	case present < needed:
-		return fmt.Sprintf("the swarm would lose its quorum (%s remaining, %d needed, %d reachable).", output.Plural(voters, "manager", "managers"), needed, present), false
+		return fmt.Sprintf("the swarm would lose its quorum (%s remaining, %d needed, %d reachable).",
+			output.Plural(voters, "manager", "managers"), needed, present), false
 	case present == needed && voters == 1:
 		return "only one manager would remain.", false
 	case present == needed:

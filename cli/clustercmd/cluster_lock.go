@@ -115,7 +115,7 @@ get the key, run 'swarmctl cluster unlock-key' on a running manager.`,
 		if before.State != skep.StatusResponse_LOCKED && before.State != skep.StatusResponse_UNKNOWN {
 			return errors.New("this node is not locked: there is nothing to unlock")
 		}
-		key, err := unlockKey(a.Console, os.Getenv(unlockVariable))
+		key, err := readUnlockKey(a.Console, os.Getenv(unlockVariable))
 		if err != nil {
 			return err
 		}
@@ -146,8 +146,8 @@ func startupStep(r *skep.StatusResponse) output.Step {
 	}
 }
 
-// unlockKey returns the key from env if that is set, and otherwise reads it from standard input.
-func unlockKey(c *output.Console, env string) (string, error) {
+// readUnlockKey returns the key from env if that is set, and otherwise reads it from standard input.
+func readUnlockKey(c *output.Console, env string) (string, error) {
 	text := env
 	if in, ok := c.In.(*os.File); text == "" && ok && term.IsTerminal(int(in.Fd())) {
 		fmt.Fprint(c.Err, "Unlock key: ")

@@ -17,7 +17,7 @@ import (
 )
 
 func newClusterRebalanceCommand(a *command.App) *cobra.Command {
-	var flags datacmd.MoveFlags
+	var flags datacmd.TaskMoveFlags
 	var plan bool
 	request := &skep.RebalanceRequest{}
 	c := &cobra.Command{
@@ -44,7 +44,7 @@ replacement. A move that is blocked is cancelled, and the command exits with 3.`
 			return err
 		}
 		request.Deadline = flags.RequestedDeadline(c)
-		if err := command.Each(c.Context(), a, command.ServiceFinder(control), args, func(s *api.Service) error {
+		if err := command.ForEach(c.Context(), a, command.ServiceFinder(control), args, func(s *api.Service) error {
 			request.ServiceIds = append(request.ServiceIds, s.Id)
 			return nil
 		}); err != nil {
@@ -85,7 +85,7 @@ func printRebalance(c *output.Console, r *skep.RebalanceResponse) error {
 		_, err := fmt.Fprintln(c.Out, "No tasks to move.")
 		return err
 	}
-	return output.Rows(c, r.Moves, []output.Column[*skep.TaskMove]{
+	return output.PrintTable(c, r.Moves, []output.Column[*skep.TaskMove]{
 		{Title: "TASK", Value: (*skep.TaskMove).GetName},
 		{Title: "FROM", Value: (*skep.TaskMove).GetHostname},
 		{Title: "TO", Value: (*skep.TaskMove).GetTargetHostname},
@@ -93,7 +93,7 @@ func printRebalance(c *output.Console, r *skep.RebalanceResponse) error {
 }
 
 // awaitRebalance waits for the planned moves and fails if any of them did not succeed.
-func awaitRebalance(ctx context.Context, a *command.App, maintenance skep.MaintenanceClient, planned []*skep.TaskMove, flags datacmd.MoveFlags) error {
+func awaitRebalance(ctx context.Context, a *command.App, maintenance skep.MaintenanceClient, planned []*skep.TaskMove, flags datacmd.TaskMoveFlags) error {
 	request := &skep.ListMovesRequest{}
 	for _, m := range planned {
 		request.TaskIds = append(request.TaskIds, m.TaskId)
@@ -105,7 +105,7 @@ func awaitRebalance(ctx context.Context, a *command.App, maintenance skep.Mainte
 			return output.Step{}, err
 		}
 		moves = r.Moves
-		return datacmd.MoveProgress(moves, len(planned)), nil
+		return datacmd.TaskMoveProgress(moves, len(planned)), nil
 	}
 	if _, err := poll(ctx); err != nil {
 		return err

@@ -29,7 +29,7 @@ func TestUnlockPrefersEnvironment(t *testing.T) {
 	t.Parallel()
 	const inEnvironment, typed = "SWMKEY-1-AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE", "SWMKEY-1-AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI"
 	a := &output.Console{In: strings.NewReader(typed)}
-	if got, err := unlockKey(a, inEnvironment); err != nil || got != inEnvironment {
+	if got, err := readUnlockKey(a, inEnvironment); err != nil || got != inEnvironment {
 		t.Errorf("got %q, %v, want the one of the environment", got, err)
 	}
 }

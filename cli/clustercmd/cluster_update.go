@@ -127,7 +127,7 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.StringVar(&f.imageQuota, "image-quota", "", "`SIZE` of the images that the deploy role may ship per stack (10GiB by default)")
 	flags.Uint32Var(&f.defaultMTU, "default-mtu", 0,
 		"Largest packet, in `BYTES`, that new overlay networks send between nodes; 0 for Docker's 1500")
-	f.logOptions = command.Pairs(flags, "log-opt", "", "Option `KEY=VALUE` for the default logging driver")
+	f.logOptions = command.PairsFlag(flags, "log-opt", "", "Option `KEY=VALUE` for the default logging driver")
 	flags.BoolVar(&f.autolock, "autolock", false, "Require the unlock key to start a manager (disable with --autolock=false)")
 	flags.StringArrayVar(&f.externalCAs, "external-ca", nil, "External `CA` that signs node certificates: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]; empty to remove")
 	flags.Uint64Var(&f.snapshotInterval, "snapshot-interval", 0, "Take a raft snapshot every `N` log entries")

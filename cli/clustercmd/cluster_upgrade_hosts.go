@@ -155,7 +155,7 @@ func hostAtSwarmAddress(n *api.Node, examples []remote.Server) (remote.Server, b
 
 // serverStatus asks the swarmd of a host about itself.
 func serverStatus(ctx context.Context, a *command.App, server remote.Server, notices io.Writer) (*skep.StatusResponse, error) {
-	conn := &command.Connection{Flags: command.TargetFlags{Servers: []string{server.String()}}, Command: ctx, Notices: notices, SSH: a.Conn.SSH}
+	conn := &command.Connection{Flags: command.TargetFlags{Servers: []string{server.String()}}, DialContext: ctx, Notices: notices, SSH: a.Conn.SSH}
 	defer conn.Release()
 	local, err := conn.Local()
 	if err != nil {

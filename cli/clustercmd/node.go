@@ -19,8 +19,9 @@ import (
 	"skep/internal/state"
 )
 
+// NewNodeCommand returns "swarmctl node" and its subcommands.
 func NewNodeCommand(a *command.App) *cobra.Command {
-	return command.Group("node", "Manage nodes",
+	return command.NewGroup("node", "Manage nodes",
 		newNodeAddCommand(a), newNodeListCommand(a), newNodeInspectCommand(a), newNodePsCommand(a),
 		newNodeUpdateCommand(a), newNodeRemoveCommand(a),
 		newNodeAvailabilityCommand(a, "activate", "Allow new tasks on one or more nodes", "active", api.NodeSpec_ACTIVE),
@@ -49,9 +50,9 @@ func newNodeListCommand(a *command.App) *cobra.Command {
 			return output.List(a.Console, options, r.Nodes, output.Listing[*api.Node]{Filters: supported, Labels: output.SpecLabels[*api.Node], Columns: []output.Column[*api.Node]{
 				{Title: "ID", Value: (*api.Node).GetId},
 				{Title: "HOSTNAME", Value: command.RawNodeName},
-				{Title: "STATUS", Value: func(n *api.Node) string { return output.Title(n.GetStatus().GetState()) }},
-				{Title: "AVAILABILITY", Value: func(n *api.Node) string { return output.Title(n.GetSpec().GetAvailability()) }},
-				{Title: "ROLE", Value: func(n *api.Node) string { return output.Title(n.Role) }},
+				{Title: "STATUS", Value: func(n *api.Node) string { return output.EnumTitle(n.GetStatus().GetState()) }},
+				{Title: "AVAILABILITY", Value: func(n *api.Node) string { return output.EnumTitle(n.GetSpec().GetAvailability()) }},
+				{Title: "ROLE", Value: func(n *api.Node) string { return output.EnumTitle(n.Role) }},
 				{Title: "MANAGER STATUS", Value: ManagerStatus},
 				{Title: "ADDRESS", Value: func(n *api.Node) string { return n.GetStatus().GetAddr() }},
 			}, Extra: []output.Column[*api.Node]{
@@ -73,6 +74,7 @@ func nodeFilters() output.Filters[*api.Node] {
 	})
 }
 
+// ManagerStatus returns "Leader" or the reachability of a manager, and "" for a worker.
 func ManagerStatus(n *api.Node) string {
 	m := n.ManagerStatus
 	switch {
@@ -81,7 +83,7 @@ func ManagerStatus(n *api.Node) string {
 	case m.Leader:
 		return "Leader"
 	}
-	return output.Title(m.Reachability)
+	return output.EnumTitle(m.Reachability)
 }
 
 func newNodeInspectCommand(a *command.App) *cobra.Command {
@@ -117,11 +119,11 @@ func summarizeNode(s *output.Summary, n *api.Node) {
 	d := n.GetDescription()
 	s.Line("ID", n.Id)
 	s.Line("Hostname", d.GetHostname())
-	s.Line("Status", output.Title(n.GetStatus().GetState()))
+	s.Line("Status", output.EnumTitle(n.GetStatus().GetState()))
 	s.Line("Status message", n.GetStatus().GetMessage())
 	s.Line("Address", n.GetStatus().GetAddr())
-	s.Line("Availability", output.Title(n.GetSpec().GetAvailability()))
-	s.Line("Role", output.Title(n.Role))
+	s.Line("Availability", output.EnumTitle(n.GetSpec().GetAvailability()))
+	s.Line("Role", output.EnumTitle(n.Role))
 	if m := n.ManagerStatus; m != nil {
 		s.Line("Manager status", ManagerStatus(n))
 		s.Line("Manager address", m.Addr)
@@ -167,7 +169,7 @@ func newNodeAvailabilityCommand(a *command.App, verb, short, already string, wan
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
+			return command.ForEach(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
 				if n.GetSpec().GetAvailability() == want {
 					return fmt.Errorf("node %s is already %s", command.NodeName(n), already)
 				}
@@ -232,9 +234,9 @@ func newNodeUpdateCommand(a *command.App) *cobra.Command {
 	}
 	c.Flags().StringVar(&availability, "availability", "", "`AVAILABILITY` of the node: active, pause or drain")
 	c.Flags().StringVar(&role, "role", "", "`ROLE` of the node: worker or manager; does not wait for the change")
-	add = command.Pairs(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
+	add = command.PairsFlag(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
 	c.Flags().StringSliceVar(&remove, "label-rm", nil, "Remove a label by `KEY`")
-	replace = command.Pairs(c.Flags(), "label", "", "Replace all labels with `KEY=VALUE`")
+	replace = command.PairsFlag(c.Flags(), "label", "", "Replace all labels with `KEY=VALUE`")
 	return c
 }
 
@@ -252,7 +254,7 @@ that has left is marked down after three missed heartbeats, 15 seconds by defaul
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
+			return command.ForEach(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
 				removal := &skep.PreviewEvictionRequest{NodeId: n.Id, Remove: true}
 				if err := datacmd.WarnOfEviction(c.Context(), a, removal); err != nil {
 					return err

@@ -16,7 +16,7 @@ import (
 )
 
 func newNodeDrainCommand(a *command.App) *cobra.Command {
-	var flags datacmd.MoveFlags
+	var flags datacmd.TaskMoveFlags
 	var wait, force, moveData bool
 	var data datacmd.DataMoveFlags
 	var silence time.Duration
@@ -85,7 +85,7 @@ With --wait, --force, --deadline or --silence, the node may be draining already.
 			}
 		}
 		var nodes []*api.Node
-		failed := command.Each(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) (err error) {
+		failed := command.ForEach(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) (err error) {
 			drain := &skep.PreviewEvictionRequest{NodeId: n.Id, Force: force}
 			if err := datacmd.WarnOfEviction(c.Context(), a, drain); err != nil {
 				return err

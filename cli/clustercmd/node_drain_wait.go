@@ -41,7 +41,7 @@ func newDrainWatch(control api.ControlClient, maintenance skep.MaintenanceClient
 }
 
 // awaitDrain waits until the node runs no task. It warns about tasks that were stopped without a replacement.
-func awaitDrain(ctx context.Context, a *command.App, w *drainWatch, flags datacmd.MoveFlags) error {
+func awaitDrain(ctx context.Context, a *command.App, w *drainWatch, flags datacmd.TaskMoveFlags) error {
 	if _, err := w.poll(ctx); err != nil {
 		return err
 	}
@@ -71,14 +71,14 @@ func (w *drainWatch) poll(ctx context.Context) (output.Step, error) {
 	}
 	w.moves = r.Moves
 	for _, m := range w.moves {
-		if datacmd.Unfinished(m) {
+		if datacmd.IsUnfinishedMove(m) {
 			w.seen[m.TaskId] = true
 		}
 		if m.Movable && m.State != skep.TaskMove_DONE {
 			w.tried[m.ServiceId] = m.Name
 		}
 	}
-	progress := datacmd.MoveProgress(w.moves, len(w.seen))
+	progress := datacmd.TaskMoveProgress(w.moves, len(w.seen))
 	if !progress.Reached {
 		return progress, nil
 	}

@@ -57,7 +57,7 @@ its labels, restarts its count. Managers are never removed; demote them first.`,
 			for _, skipped := range r.Skipped {
 				a.Warn("skipped node " + skipped.Name + ": " + skipped.Reason)
 			}
-			return output.Rows(a.Console, r.Nodes, []output.Column[*skep.PrunedNode]{
+			return output.PrintTable(a.Console, r.Nodes, []output.Column[*skep.PrunedNode]{
 				{Title: "ID", Value: (*skep.PrunedNode).GetId},
 				{Title: "HOSTNAME", Value: (*skep.PrunedNode).GetHostname},
 				{Title: "DOWN SINCE", Value: func(n *skep.PrunedNode) string { return output.Age(time.Now(), n.DownSince) }},

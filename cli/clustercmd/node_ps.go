@@ -24,14 +24,14 @@ func newNodePsCommand(a *command.App) *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				self, err := nodeID(c.Context(), a.Conn)
+				self, err := localNodeID(c.Context(), a.Conn)
 				if err != nil {
 					return err
 				}
 				args = []string{self}
 			}
 			selected := &api.ListTasksRequest_Filters{}
-			if err := command.Each(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
+			if err := command.ForEach(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
 				selected.NodeIds = append(selected.NodeIds, n.Id)
 				return nil
 			}); err != nil {
@@ -49,8 +49,8 @@ func newNodePsCommand(a *command.App) *cobra.Command {
 	return c
 }
 
-// nodeID returns the ID of the node that serves the socket.
-func nodeID(ctx context.Context, c *command.Connection) (string, error) {
+// localNodeID returns the ID of the node that serves the socket.
+func localNodeID(ctx context.Context, c *command.Connection) (string, error) {
 	local, err := c.Local()
 	if err != nil {
 		return "", err

@@ -33,7 +33,7 @@ tolerate one failure and five tolerate two; an even number adds no tolerance.`,
 		}
 		// Request all promotions before waiting, so that the nodes catch up in parallel.
 		var requested []*api.Node
-		err = command.Each(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
+		err = command.ForEach(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
 			if err := setRole(c.Context(), control, n, api.NodeRole_MANAGER); err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ preserve the quorum.`,
 		if err != nil {
 			return err
 		}
-		return command.Each(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
+		return command.ForEach(c.Context(), a, command.NodeFinder(control), args, func(n *api.Node) error {
 			if err := setRole(c.Context(), control, n, api.NodeRole_WORKER); err != nil {
 				return err
 			}

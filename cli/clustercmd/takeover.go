@@ -26,8 +26,9 @@ const swarmdExitTimeout = time.Minute
 // takeoverCall is the Finish or Revert method of skep.TakeoverClient.
 type takeoverCall func(skep.TakeoverClient, context.Context, *skep.TakeoverRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[skep.TakeoverProgress], error)
 
+// NewTakeoverCommand returns "swarmctl takeover" and its subcommands.
 func NewTakeoverCommand(a *command.App) *cobra.Command {
-	return command.Group("takeover", "Manage the takeover of a Docker swarm",
+	return command.NewGroup("takeover", "Manage the takeover of a Docker swarm",
 		newTakeoverStatusCommand(a),
 		newTakeoverActionCommand(a, skep.TakeoverClient.Finish, "Skep manages the swarm.", &cobra.Command{
 			Use: "finish", Short: "Replace the Docker managers with Skep's",
@@ -55,7 +56,7 @@ func newTakeoverStatusCommand(a *command.App) *cobra.Command {
 				return err
 			}
 			return output.Inspect(a.Console, r, func(s *output.Summary) {
-				s.Line("Phase", output.Title(r.Phase))
+				s.Line("Phase", output.EnumTitle(r.Phase))
 				var managers []string
 				for _, m := range r.Managers {
 					managers = append(managers, describeTakeoverManager(m))
@@ -130,7 +131,8 @@ func followTakeover(ctx context.Context, a *command.App, call takeoverCall, requ
 		case errors.Is(err, io.EOF):
 			return nil
 		case status.Code(err) == codes.Unavailable && !request.DryRun:
-			return command.Exitf(command.ExitUnavailable, "%s\nCheck that swarmd is running, then run the command again to resume.", status.Convert(err).Message())
+			return command.Exitf(command.ExitUnavailable, "%s\nCheck that swarmd is running, then run the command again to resume.",
+				status.Convert(err).Message())
 		default:
 			return err
 		}

@@ -10,6 +10,24 @@ import (
 	"skep/cli/output"
 )
 
+// App is one run of swarmctl. Commands are built from it, and share its parts.
+type App struct {
+	*output.Console
+	Conn   *Connection
+	Poller Poller
+	// NewRoot returns the tree of all commands, so that one command can run another.
+	NewRoot func(*App) *cobra.Command
+}
+
+// NewApp returns an App that uses streams and conn. It sends the connection's notices to standard error.
+func NewApp(streams output.Streams, conn *Connection) *App {
+	conn.Notices = streams.Err
+	return &App{Console: &output.Console{Streams: streams}, Conn: conn, Poller: Poller{Conn: conn, Progress: streams.Err}}
+}
+
+// PrintError prints err to standard error, in the words of [Connection.ErrorText].
+func (a *App) PrintError(err error) { fmt.Fprintln(a.Err, "Error:", a.Conn.ErrorText(err)) }
+
 // RunCommand runs another command of swarmctl over the open connection.
 func (a *App) RunCommand(ctx context.Context, args ...string) error {
 	target := a.Conn.Flags
@@ -20,19 +38,3 @@ func (a *App) RunCommand(ctx context.Context, args ...string) error {
 	root.SetArgs(args)
 	return root.ExecuteContext(ctx)
 }
-
-// App is one run of swarmctl. Commands are built from it, and share its parts.
-type App struct {
-	*output.Console
-	Conn   *Connection
-	Poller Poller
-	// NewRoot returns the tree of all commands, so that one command can run another.
-	NewRoot func(*App) *cobra.Command
-}
-
-func NewApp(streams output.Streams, conn *Connection) *App {
-	conn.Notices = streams.Err
-	return &App{Console: &output.Console{Streams: streams}, Conn: conn, Poller: Poller{Conn: conn, Progress: streams.Err}}
-}
-
-func (a *App) PrintError(err error) { fmt.Fprintln(a.Err, "Error:", a.Conn.ErrorText(err)) }

@@ -25,32 +25,36 @@ type WaitFlags struct {
 	StableFlag      *pflag.Flag // nil if the command lacks it
 }
 
+// Register defines --detach, --timeout, --quiet and --stable.
 func (f *WaitFlags) Register(set *pflag.FlagSet) {
 	f.RegisterDetach(set)
 	f.RegisterTimeout(set)
 	f.RegisterStable(set)
 }
 
-// RegisterForDeploy is register for a command whose limits the leader enforces.
+// RegisterForDeploy is Register for a command whose limits the leader enforces.
 func (f *WaitFlags) RegisterForDeploy(set *pflag.FlagSet) {
 	f.Register(set)
 	f.TimeoutFlag.Usage = "Fail after `TIME`, and apply no more services; the default pauses for stop delays and grace periods"
 	f.StableFlag.Usage = "`TIME` that new tasks must stay up; unless it is given, a new service needs its update_config.monitor, normally 5s"
 }
 
+// RegisterDetach defines --detach.
 func (f *WaitFlags) RegisterDetach(set *pflag.FlagSet) {
 	set.BoolVarP(&f.Detach, "detach", "d", false, "Exit immediately instead of waiting")
 }
 
+// RegisterTimeout defines --timeout and --quiet.
 func (f *WaitFlags) RegisterTimeout(set *pflag.FlagSet) {
 	set.DurationVar(&f.Timeout, "timeout", 10*time.Minute, "Stop waiting after `TIME`; the operation continues")
 	f.TimeoutFlag = set.Lookup("timeout")
 	set.BoolVarP(&f.Quiet, "quiet", "q", false, "Suppress progress output")
 }
 
-// DefaultTimeout reports whether the user left --timeout alone.
-func (f *WaitFlags) DefaultTimeout() bool { return f.TimeoutFlag != nil && !f.TimeoutFlag.Changed }
+// HasDefaultTimeout reports whether the user left --timeout alone.
+func (f *WaitFlags) HasDefaultTimeout() bool { return f.TimeoutFlag != nil && !f.TimeoutFlag.Changed }
 
+// RegisterStable defines --stable.
 func (f *WaitFlags) RegisterStable(set *pflag.FlagSet) {
 	set.DurationVar(&f.Stable, "stable", time.Second, "`TIME` that new tasks must stay up before the wait ends")
 	f.StableFlag = set.Lookup("stable")
@@ -58,14 +62,14 @@ func (f *WaitFlags) RegisterStable(set *pflag.FlagSet) {
 
 // Operation is an asynchronous change that a command started and waits for.
 type Operation struct {
-	// Name prefixes progress lines. what completes "waiting for": "node two to become a worker".
+	// Name prefixes progress lines. What completes "waiting for": "node two to become a worker".
 	Name, What string
 	// See is the command that shows the operation's status.
 	See   string
 	Flags WaitFlags
 	// Interval, if set, overrides PollInterval.
 	Interval time.Duration
-	// Began, if set, is when the timeout began for an earlier step of the command. await advances it by
+	// Began, if set, is when the timeout began for an earlier step of the command. Await advances it by
 	// the time that does not count.
 	Began *time.Time
 	// Reporter, if set, continues the report of an earlier step of the command.
@@ -80,6 +84,7 @@ type Poller struct {
 	Progress io.Writer
 }
 
+// Reporter returns the reporter for an operation. With --quiet, it prints nothing.
 func (p Poller) Reporter(name string, flags WaitFlags) output.Reporter {
 	if flags.Quiet {
 		return output.NewReporter(io.Discard, name)
@@ -104,7 +109,7 @@ func (p Poller) Await(ctx context.Context, o Operation) error {
 		now, err := o.Poll(waiting)
 		expired := waiting.Err() != nil
 		cancel()
-		if now.Delayed && o.Flags.DefaultTimeout() {
+		if now.Delayed && o.Flags.HasDefaultTimeout() {
 			*began = began.Add(time.Since(polled))
 		}
 		polled = time.Now()
@@ -141,5 +146,21 @@ func (p Poller) Await(ctx context.Context, o Operation) error {
 	}
 }
 
-// IsUnimplemented reports whether the server lacks the method, as Docker's leader does during a takeover.
-func IsUnimplemented(err error) bool { return status.Code(err) == codes.Unimplemented }
+// unlimitedWait is for an operation whose time depends on the amount of data.
+const unlimitedWait = 100 * 365 * 24 * time.Hour
+
+// Follow polls an operation that the leader runs, without a limit and through any manager. poll must be safe to
+// repeat, and must use a client from [WithClient].
+func (p Poller) Follow(ctx context.Context, name, see string, poll func(context.Context) (output.Step, error)) error {
+	return p.Await(ctx, Operation{
+		Name: name, See: see, Flags: WaitFlags{Timeout: unlimitedWait},
+		Poll: func(ctx context.Context) (s output.Step, _ error) {
+			attempt := func(ctx context.Context) (err error) {
+				s, err = poll(ctx)
+				return err
+			}
+			err := p.Conn.WithFailover(ctx, func() error { return p.Conn.Promptly(ctx, attempt) })
+			return s, err
+		},
+	})
+}

@@ -3,14 +3,11 @@ package command
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"skep/internal/project/compose"
 )
 
 // This file answers the verbs and flags of docker compose that swarmctl lacks.
@@ -113,9 +110,4 @@ func explainComposeFlag(c *cobra.Command, err error) error {
 		return fmt.Errorf("%s has no %s: %s", c.CommandPath(), flag, advice)
 	}
 	return nil
-}
-
-// IsProjectHere reports whether the project commands act on a stack without any flags.
-func IsProjectHere(stack string) bool {
-	return compose.ProjectName(compose.Options{Env: os.Environ()}) == stack
 }

@@ -15,14 +15,14 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/remote"
 	"skep/internal/sys/version"
 )
 
 const (
-	localSocket  = ".skep/swarmd.sock"
+	localSocket = ".skep/swarmd.sock"
+	// SystemSocket is the control socket of a swarmd that runs as a system service.
 	SystemSocket = "/var/run/swarmd.sock"
 	// systemStateDir is swarmd's default --state-dir.
 	systemStateDir = "/var/lib/swarmd"
@@ -32,21 +32,21 @@ const (
 
 // Connection is the link to a swarmd, local or remote. It is opened on first use.
 type Connection struct {
-	Flags   TargetFlags
-	Command context.Context // interrupts dial
-	Notices io.Writer       // gets warnings about the connection, and the messages of ssh
-	SSH     *remote.Shared  // nil without ShareSSH
-	// AcceptsLeaderless lets dial choose a manager without a leader if no server has one.
+	Flags       TargetFlags
+	DialContext context.Context // interrupts Dial
+	Notices     io.Writer       // gets warnings about the connection, and the messages of ssh
+	SSH         *remote.Shared  // nil without ShareSSH
+	// AcceptsLeaderless lets Dial choose a manager without a leader if no server has one.
 	AcceptsLeaderless bool
 	// Unattended keeps ssh from prompting.
 	Unattended bool
 
-	// These are set by dial.
+	// These are set by Dial.
 	Path   string // of the socket, or the URL of a remote server
 	Remote bool
 	GRPC   grpc.ClientConnInterface
 	close  func() error
-	Target target
+	Target Target
 	// HasAlternatives is set if the target has more than one server.
 	HasAlternatives bool
 	// servesDocker asks the socket, once, whether it serves the Docker API.
@@ -59,7 +59,7 @@ type Connection struct {
 // Dial returns the connection to the swarm, creating it on first use.
 func (c *Connection) Dial() (grpc.ClientConnInterface, error) { return c.dialAmong(math.MaxInt) }
 
-// DialNode is dial for commands that act on one node, and so must never reach another.
+// DialNode is Dial for commands that act on one node, and so must never reach another.
 func (c *Connection) DialNode() (grpc.ClientConnInterface, error) { return c.dialAmong(1) }
 
 // dialAmong connects to one of the target's first n servers.
@@ -74,7 +74,7 @@ func (c *Connection) dialAmong(n int) (grpc.ClientConnInterface, error) {
 	c.Target = t
 	t.Servers = t.Servers[:min(n, len(t.Servers))]
 	if c.HasAlternatives = len(t.Servers) > 1; c.HasAlternatives || !t.Servers[0].IsLocal() {
-		err = c.connectFirst(c.Command, t)
+		err = c.connectFirst(c.DialContext, t)
 		return c.GRPC, err
 	}
 	path := t.Servers[0].String()
@@ -103,52 +103,12 @@ func (c *Connection) IsRemote() bool {
 	return slices.ContainsFunc(t.Servers, func(s remote.Server) bool { return !s.IsLocal() })
 }
 
-// Release closes the connection if dial has opened it.
+// Release closes the connection if Dial has opened it.
 func (c *Connection) Release() {
 	if c.close != nil {
 		_ = c.close() // every request has ended
 		c.GRPC, c.close, c.node = nil, nil, nil
 	}
-}
-
-func (c *Connection) Control() (api.ControlClient, error) {
-	conn, err := c.Dial()
-	if err != nil {
-		return nil, err
-	}
-	return api.NewControlClient(RetryingConn{conn, c.Notices}), nil
-}
-
-func (c *Connection) Rollout() (skep.RolloutClient, error) {
-	conn, err := c.Dial()
-	if err != nil {
-		return nil, err
-	}
-	return skep.NewRolloutClient(RetryingConn{conn, c.Notices}), nil
-}
-
-func (c *Connection) Local() (skep.LocalClient, error) {
-	conn, err := c.DialNode()
-	if err != nil {
-		return nil, err
-	}
-	return skep.NewLocalClient(conn), nil
-}
-
-func (c *Connection) Insight() (skep.InsightClient, error) {
-	conn, err := c.Dial()
-	if err != nil {
-		return nil, err
-	}
-	return skep.NewInsightClient(conn), nil
-}
-
-func (c *Connection) Maintenance() (skep.MaintenanceClient, error) {
-	conn, err := c.Dial()
-	if err != nil {
-		return nil, err
-	}
-	return skep.NewMaintenanceClient(RetryingConn{conn, c.Notices}), nil
 }
 
 // findSocket returns the path of the control socket. A socket under the working directory is used
@@ -203,6 +163,7 @@ func diskIsFull(dir string) bool {
 	return syscall.Statfs(dir, &stat) == nil && stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFreeBytes
 }
 
+// OwnedByCaller reports whether a file belongs to the user who runs swarmctl.
 func OwnedByCaller(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(stat.Uid) == os.Getuid()

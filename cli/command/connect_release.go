@@ -69,3 +69,6 @@ func checkLeaderRelease(ctx context.Context, control api.ControlClient) error {
 	}
 	return nil
 }
+
+// IsUnimplemented reports whether the server lacks the method, as Docker's leader does during a takeover.
+func IsUnimplemented(err error) bool { return status.Code(err) == codes.Unimplemented }

@@ -5,15 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
-	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -35,7 +30,7 @@ const (
 
 // connectFirst connects to the first server of t that can serve the swarm. The choice is made before
 // the command's first request, and only WithFailover revises it, so no other write can reach two managers.
-func (c *Connection) connectFirst(ctx context.Context, t target) error {
+func (c *Connection) connectFirst(ctx context.Context, t Target) error {
 	var failures []string
 	var leaderless []remote.Server
 	for _, server := range t.Servers {
@@ -109,12 +104,6 @@ func (c *Connection) Promptly(ctx context.Context, request func(context.Context)
 	return err
 }
 
-// OutcomeUnknown reports whether a manager cannot tell if a write has taken effect.
-func OutcomeUnknown(err error) bool {
-	s, fromServer := status.FromError(err)
-	return fromServer && s.Code() == codes.Unknown
-}
-
 // ShareSSH makes the command use one ssh connection to each host, until it calls done. Commands that need only one
 // session do not share it, because a new connection notices a lost host sooner.
 func (c *Connection) ShareSSH() (done func()) {
@@ -182,30 +171,4 @@ func probe(ctx context.Context, conn grpc.ClientConnInterface) (*skep.User, erro
 func (c *Connection) HasDeployRole(ctx context.Context) bool {
 	user, _ := probe(ctx, c.GRPC)
 	return user.GetRights().GetRole() == skep.Rights_DEPLOY
-}
-
-func NewRelayCommand(a *App) *cobra.Command {
-	return &cobra.Command{
-		Use: remote.RelayCommand, Short: "Connect standard input and output to the control socket",
-		Hidden: true, Args: Arguments(0, 0),
-		RunE: func(c *cobra.Command, _ []string) error {
-			path, err := findSocket(a.Conn.Flags.Socket, os.Getenv("SWARM_SOCKET"), os.Stat)
-			if err != nil {
-				return err
-			}
-			err = remote.Relay(c.Context(), path, a.In, a.Out)
-			if errors.Is(err, fs.ErrPermission) && path == SystemSocket && os.Getuid() != 0 {
-				relayAsRoot(c.Context())
-			}
-			return err
-		},
-	}
-}
-
-// relayAsRoot replaces this process with a relay that runs as root. It returns if sudo needs a password for that.
-func relayAsRoot(ctx context.Context) {
-	sudo, err := exec.LookPath("sudo")
-	if err == nil && exec.CommandContext(ctx, sudo, "-n", "swarmctl", "version").Run() == nil {
-		_ = syscall.Exec(sudo, []string{"sudo", "-n", "swarmctl", remote.RelayCommand, "--socket", SystemSocket}, os.Environ())
-	}
 }

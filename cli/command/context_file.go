@@ -24,12 +24,14 @@ type ContextFile struct {
 	Contexts []StoredContext `json:"contexts"`
 }
 
+// StoredContext is a name for the servers of one swarm, and for the directory with the user's certificate.
 type StoredContext struct {
 	Name     string   `json:"name"`
 	Servers  []string `json:"servers"`
 	CertPath string   `json:"cert_path,omitempty"`
 }
 
+// Find returns the context with a name, or an error with [ExitNotFound].
 func (f *ContextFile) Find(name string) (StoredContext, error) {
 	if i := slices.IndexFunc(f.Contexts, func(c StoredContext) bool { return c.Name == name }); i >= 0 {
 		return f.Contexts[i], nil
@@ -37,6 +39,7 @@ func (f *ContextFile) Find(name string) (StoredContext, error) {
 	return StoredContext{}, Exitf(ExitNotFound, "context %q not found; 'swarmctl context ls' lists them", name)
 }
 
+// ContextsPath returns the path of the file with the user's contexts.
 func ContextsPath() (string, error) {
 	dir, err := os.UserConfigDir()
 	return filepath.Join(dir, "swarmctl", "contexts.json"), err
@@ -103,6 +106,7 @@ func LockFolderOf(path string) (io.Closer, error) {
 	return dir, nil
 }
 
+// WarnContextOverridden warns about each of the environment variables that is set, because they override the current context.
 func WarnContextOverridden(c *output.Console, variables ...string) {
 	for _, name := range variables {
 		if os.Getenv(name) != "" {

@@ -26,6 +26,7 @@ const (
 	ExitInterrupted = 130 // interrupted; the operation continues
 )
 
+// ExitHelp describes the exit statuses in the help.
 const ExitHelp = `Exit status:
   0    Success
   1    Invalid usage or any other error
@@ -45,6 +46,7 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return e.text }
 
+// Exitf returns a [StatusError] with an exit status and a formatted message.
 func Exitf(status int, format string, args ...any) error {
 	return &StatusError{status: status, text: fmt.Sprintf(format, args...)}
 }

@@ -89,6 +89,7 @@ func (f Finder[T]) inStacks(ctx context.Context, name string) []string {
 	return names[:min(len(names), 3)]
 }
 
+// ErrAmbiguous is wrapped in the error for a name or prefix that matches several objects.
 var ErrAmbiguous = errors.New("ambiguous")
 
 func (f Finder[T]) ambiguous(arg string, matches []T) error {
@@ -105,9 +106,18 @@ func (f Finder[T]) ambiguous(arg string, matches []T) error {
 		f.Kind, arg, ErrAmbiguous, len(matches), strings.Join(names, ", "))
 }
 
-// Each calls do for every named object, continuing after errors. It returns the first error and
+// AllNames returns the names of all objects, for completion. It returns none if the request fails.
+func (f Finder[T]) AllNames(ctx context.Context) (names []string) {
+	items, _ := f.List(ctx, Query{})
+	for _, item := range items {
+		names = append(names, f.Name(item))
+	}
+	return names
+}
+
+// ForEach calls do for every named object, continuing after errors. It returns the first error and
 // prints the others.
-func Each[T output.Object](ctx context.Context, a *App, f Finder[T], args []string, do func(T) error) error {
+func ForEach[T output.Object](ctx context.Context, a *App, f Finder[T], args []string, do func(T) error) error {
 	var first error
 	for _, arg := range args {
 		found, err := f.Find(ctx, arg)

@@ -1,22 +1,20 @@
 package command
 
 import (
-	"encoding/csv"
 	"fmt"
 	"math"
 	"math/big"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/docker/go-units"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"skep/api"
 	"skep/cli/output"
 	"skep/internal/sys/timespan"
 )
 
+// ParseAll parses each value, and stops at the first error.
 func ParseAll[T any](values []string, parse func(string) (T, error)) ([]T, error) {
 	var out []T
 	for _, v := range values {
@@ -36,34 +34,6 @@ func ParseEnum[E ~int32](v string, values map[string]int32) (E, error) {
 		return 0, fmt.Errorf("invalid value %q: choose %s", v, strings.ToLower(output.OneOf(output.SortedKeys(values))))
 	}
 	return E(n), nil
-}
-
-// SplitFields splits a flag's long form, which is one CSV record.
-func SplitFields(v string) ([]string, error) {
-	r := csv.NewReader(strings.NewReader(v))
-	r.LazyQuotes = true // templates contain quotes
-	records, err := r.ReadAll()
-	if err != nil || len(records) != 1 {
-		return nil, fmt.Errorf("%q is not a comma-separated list on one line", v)
-	}
-	return records[0], nil
-}
-
-// ParseOptions stores the value of each KEY=VALUE field in options[KEY].
-func ParseOptions(fields []string, options map[string]*string) error {
-	seen := map[*string]bool{}
-	for _, field := range fields {
-		key, value, _ := strings.Cut(field, "=")
-		option := options[strings.ToLower(strings.TrimSpace(key))]
-		switch {
-		case option == nil || value == "":
-			return fmt.Errorf("invalid option %q: use KEY=VALUE with the key %s", field, output.OneOf(output.SortedKeys(options)))
-		case seen[option]:
-			return fmt.Errorf("option %s is given twice", key)
-		}
-		*option, seen[option] = value, true
-	}
-	return nil
 }
 
 // ParseCPUs parses a number of CPUs, "0.5", into billionths.
@@ -91,39 +61,6 @@ func ParseBytes(v string) (int64, error) {
 		return 0, fmt.Errorf("%q is not a size, such as 512m or 2GiB", v)
 	}
 	return n, nil
-}
-
-// ParseGeneric parses KIND=COUNT.
-func ParseGeneric(v string) (*api.GenericResource, error) {
-	kind, number, ok := strings.Cut(v, "=")
-	count, err := strconv.ParseInt(number, 10, 64)
-	if !ok || kind == "" || err != nil {
-		return nil, fmt.Errorf("%q is not KIND=COUNT, such as gpu=1", v)
-	}
-	return &api.GenericResource{Resource: &api.GenericResource_DiscreteResourceSpec{
-		DiscreteResourceSpec: &api.DiscreteGenericResource{Kind: kind, Value: count}}}, nil
-}
-
-// ParseUlimit parses NAME=SOFT[:HARD].
-func ParseUlimit(v string) (*api.ContainerSpec_Ulimit, error) {
-	// Engines accept upper-case names and the address space limit, which go-units rejects.
-	checked := strings.ToLower(v)
-	if limits, ok := strings.CutPrefix(checked, "as="); ok {
-		checked = "rss=" + limits
-	}
-	u, err := units.ParseUlimit(checked)
-	if err != nil {
-		return nil, fmt.Errorf("%q is not NAME=SOFT[:HARD], such as nofile=1024:2048: %w", v, err)
-	}
-	return &api.ContainerSpec_Ulimit{Name: KeyOf(v), Soft: u.Soft, Hard: u.Hard}, nil
-}
-
-// OrNew returns *p, allocating it first if it is nil.
-func OrNew[T any](p **T) *T {
-	if *p == nil {
-		*p = new(T)
-	}
-	return *p
 }
 
 // SinceFlag converts the value of --since. It returns nil if the flag is not set.
@@ -156,4 +93,10 @@ func ParseSince(v string, now time.Time) (time.Time, bool) {
 		}
 	}
 	return time.Time{}, false
+}
+
+// KeyOf returns the KEY of KEY[=VALUE].
+func KeyOf(pair string) string {
+	key, _, _ := strings.Cut(pair, "=")
+	return key
 }

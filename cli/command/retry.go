@@ -27,6 +27,7 @@ type RetryingConn struct {
 	Notices io.Writer // receives a notice before the first retry
 }
 
+// Invoke makes a unary call, and repeats it for up to retryBudget while the manager advises that.
 func (c RetryingConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
 	_, hasDeadline := ctx.Deadline()
 	start, notified := time.Now(), false
@@ -65,4 +66,16 @@ func RetryOnConflict[T interface{ GetMeta() *api.Meta }](object T, write func(T)
 		}
 		object = now
 	}
+}
+
+// OutcomeUnknown reports whether a manager cannot tell if a write has taken effect.
+func OutcomeUnknown(err error) bool {
+	s, fromServer := status.FromError(err)
+	return fromServer && s.Code() == codes.Unknown
+}
+
+// MayHaveBeenApplied reports whether a write that has failed may have taken effect nevertheless.
+func MayHaveBeenApplied(err error) bool {
+	_, noEffect := model.RetryAfter(err)
+	return OutcomeUnknown(err) || status.Code(err) == codes.Unavailable && !noEffect
 }

@@ -14,8 +14,8 @@ type TargetFlags struct {
 	Servers         []string
 }
 
-// target is the swarm that a command talks to.
-type target struct {
+// Target is the swarm that a command talks to.
+type Target struct {
 	Servers  []remote.Server // tried in order
 	certPath string
 	// Context is empty unless the servers come from one.
@@ -26,7 +26,7 @@ type target struct {
 
 // Resolve returns the target of the first setting that is present: flags, then the environment, the
 // current context and the default sockets.
-func (f TargetFlags) Resolve(getenv func(string) string, load func() (*ContextFile, error)) (target, error) {
+func (f TargetFlags) Resolve(getenv func(string) string, load func() (*ContextFile, error)) (Target, error) {
 	certPath, name := getenv("SWARM_CERT_PATH"), f.Context
 	switch {
 	case f.Socket != "":
@@ -46,7 +46,7 @@ func (f TargetFlags) Resolve(getenv func(string) string, load func() (*ContextFi
 	}
 	file, err := load()
 	if err != nil {
-		return target{}, err
+		return Target{}, err
 	}
 	implicit := name == ""
 	if name = cmp.Or(name, file.Current); name == "" {
@@ -56,7 +56,7 @@ func (f TargetFlags) Resolve(getenv func(string) string, load func() (*ContextFi
 	}
 	stored, err := file.Find(name)
 	if err != nil {
-		return target{}, err
+		return Target{}, err
 	}
 	t, err := ParseTarget(stored.Servers, cmp.Or(stored.CertPath, certPath))
 	t.Context, t.Implicit = name, implicit
@@ -64,13 +64,14 @@ func (f TargetFlags) Resolve(getenv func(string) string, load func() (*ContextFi
 }
 
 // localTarget returns the given control socket or, for "", the default one.
-func localTarget(socket string) (target, error) {
+func localTarget(socket string) (Target, error) {
 	path, err := findSocket(socket, "", os.Stat)
-	return target{Servers: []remote.Server{remote.Socket(path)}}, err
+	return Target{Servers: []remote.Server{remote.Socket(path)}}, err
 }
 
-func ParseTarget(urls []string, certPath string) (target, error) {
-	t := target{certPath: certPath}
+// ParseTarget parses the URLs of servers. It checks the certificate in certPath if a server needs one.
+func ParseTarget(urls []string, certPath string) (Target, error) {
+	t := Target{certPath: certPath}
 	if len(urls) == 0 {
 		return t, Exitf(ExitError, "the context has no server: give it one with --server")
 	}

@@ -3,7 +3,6 @@ package command
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,8 +11,8 @@ import (
 	"skep/internal/sys/flagname"
 )
 
-// Group returns a command that only holds subcommands.
-func Group(use, short string, subcommands ...*cobra.Command) *cobra.Command {
+// NewGroup returns a command that only holds subcommands.
+func NewGroup(use, short string, subcommands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use: use, Short: short,
 		Args: RejectUnknownCommand,
@@ -114,35 +113,20 @@ func UsageError(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w\nUsage: %s\nSee '%s --help'", err, c.UseLine(), c.CommandPath())
 }
 
-// Pairs defines a repeatable KEY[=VALUE] flag. Unlike pflag's map flag it does not split at
-// commas, which are common in routing rules.
-func Pairs(set *pflag.FlagSet, name, short, usage string) *map[string]string {
-	value := make(map[string]string)
-	set.VarP(PairsValue(value), name, short, usage)
-	return &value
-}
-
-type PairsValue map[string]string
-
-func (p PairsValue) Set(text string) error {
-	key, value, _ := strings.Cut(text, "=")
-	if key == "" {
-		return errors.New("no key")
+// intendedCommand suggests what to run instead of a subcommand that c lacks but that people guess.
+// It returns "" for any other name.
+func intendedCommand(c *cobra.Command, name string) string {
+	switch strings.TrimPrefix(c.CommandPath()+" "+name, "swarmctl ") {
+	case "deploy":
+		return "'swarmctl up'"
+	case "init":
+		return "'swarmctl cluster init USER@HOST'"
+	case "upgrade":
+		return "'swarmctl cluster upgrade'"
+	case "dashboard":
+		return "'swarmctl ui open'"
+	case "restore", "backup restore":
+		return "'swarmctl volume restore VOLUME', or for a lost swarm 'swarmctl cluster init USER@HOST --restore FILE'"
 	}
-	p[key] = value
-	return nil
-}
-
-func (PairsValue) String() string { return "" }
-func (PairsValue) Type() string   { return "pairs" }
-
-// ChangedExcept returns a flag that was set and is not among flags, or "" if there is none.
-func ChangedExcept(c *cobra.Command, flags ...string) string {
-	other := ""
-	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && !slices.Contains(flags, f.Name) {
-			other = "--" + f.Name
-		}
-	})
-	return other
+	return ""
 }

@@ -22,8 +22,9 @@ import (
 	"skep/internal/sys/escape"
 )
 
+// NewBackupCommand returns "swarmctl backup" and its subcommands.
 func NewBackupCommand(a *command.App) *cobra.Command {
-	return command.Group("backup", "Back up the data of services and the swarm",
+	return command.NewGroup("backup", "Back up the data of services and the swarm",
 		newBackupInitCommand(a), newBackupRunCommand(a), newBackupListCommand(a), newBackupHistoryCommand(a),
 		newBackupCheckCommand(a), newBackupPruneCommand(a),
 		newBackupControlCommand(a, "stop", "Stop the backup that is running", skep.ControlBackupsRequest_STOP,
@@ -35,6 +36,7 @@ func NewBackupCommand(a *command.App) *cobra.Command {
 	)
 }
 
+// WithBackups calls f with a client for the backups of data.
 func WithBackups(a *command.App, f func(skep.DataBackupsClient) error) error {
 	return command.WithClient(a.Conn, skep.NewDataBackupsClient, f)
 }
@@ -62,15 +64,17 @@ func newBackupControlCommand(a *command.App, verb, short string, action skep.Con
 	}
 }
 
-// AwaitPlan polls the plan of the backups until judge has seen enough.
-func AwaitPlan(ctx context.Context, a *command.App, client skep.DataBackupsClient, judge func(context.Context, *skep.BackupPlan) (output.Step, error)) error {
+// AwaitBackupPlan polls the plan of the backups until judge has seen enough.
+func AwaitBackupPlan(ctx context.Context, a *command.App, client skep.DataBackupsClient,
+	judge func(context.Context, *skep.BackupPlan) (output.Step, error)) error {
 	return a.Poller.Follow(ctx, "backup", "swarmctl backup history", func(ctx context.Context) (output.Step, error) {
 		r, err := client.GetBackupPlan(ctx, &skep.GetBackupPlanRequest{})
 		if err != nil {
 			return output.Step{}, err
 		}
 		if coverage.Superseded(r.Plan) {
-			return output.Step{}, command.Exitf(command.ExitFailed, "backups are suspended, because %s: %s", coverage.SupersededReason, coverage.SupersededRemedy)
+			return output.Step{}, command.Exitf(command.ExitFailed, "backups are suspended, because %s: %s",
+				coverage.SupersededReason, coverage.SupersededRemedy)
 		}
 		if r.Plan == nil || r.Plan.Schedule.Suspended {
 			return output.Step{}, command.Exitf(command.ExitFailed, "backups were disabled or suspended meanwhile")
@@ -122,11 +126,11 @@ func runBackup(ctx context.Context, a *command.App, client skep.DataBackupsClien
 	}
 	var run *skep.JobRun
 	var results []*skep.DataBackup
-	err = AwaitPlan(ctx, a, client, func(ctx context.Context, plan *skep.BackupPlan) (output.Step, error) {
+	err = AwaitBackupPlan(ctx, a, client, func(ctx context.Context, plan *skep.BackupPlan) (output.Step, error) {
 		if started.Busy {
 			next, err := client.ControlBackups(ctx, request)
 			started = cmp.Or(next, started)
-			return output.Step{Text: "another backup is running" + WaitingText(plan)}, err
+			return output.Step{Text: "another backup is running" + BackupWaitingText(plan)}, err
 		}
 		number := schedule.LastRun(started.Plan.Schedule).GetNumber()
 		if run = state.RunOf(plan.Schedule, &api.Version{Index: number}); run == nil {
@@ -142,7 +146,7 @@ func runBackup(ctx context.Context, a *command.App, client skep.DataBackupsClien
 		}
 		text := fmt.Sprintf("run %d %s, %d done", number, schedule.ResultText(run), len(results))
 		if run.Result == skep.JobRun_RUNNING {
-			text += WaitingText(plan)
+			text += BackupWaitingText(plan)
 		}
 		return output.Step{Text: text, Reached: run.Result != skep.JobRun_RUNNING}, err
 	})
@@ -176,8 +180,8 @@ func runBackup(ctx context.Context, a *command.App, client skep.DataBackupsClien
 	return command.Exitf(command.ExitFailed, "the backup failed:\n%s", strings.Join(failures, "\n"))
 }
 
-// WaitingText continues a sentence about the run in progress.
-func WaitingText(plan *skep.BackupPlan) string {
+// BackupWaitingText continues a sentence about the run in progress.
+func BackupWaitingText(plan *skep.BackupPlan) string {
 	if plan.WaitingFor == "" {
 		return ""
 	}
@@ -216,7 +220,7 @@ func newBackupHistoryCommand(a *command.App) *cobra.Command {
 				}
 				printBackupPlan(a, r.Plan)
 				fmt.Fprintln(a.Out)
-				return output.Rows(a.Console, r.Plan.Schedule.Runs, backupRunColumns(r.Plan))
+				return output.PrintTable(a.Console, r.Plan.Schedule.Runs, backupRunColumns(r.Plan))
 			})
 		},
 	}
@@ -224,7 +228,7 @@ func newBackupHistoryCommand(a *command.App) *cobra.Command {
 
 // backupRunColumns tells the runs that have saved only one stack from the others.
 func backupRunColumns(plan *skep.BackupPlan) []output.Column[*skep.JobRun] {
-	columns := servicecmd.RunColumns(plan.Schedule)
+	columns := servicecmd.JobRunColumns(plan.Schedule)
 	if len(plan.Updates) == 0 {
 		return columns
 	}
@@ -248,7 +252,8 @@ func printBackupPlan(a *command.App, plan *skep.BackupPlan) {
 		"Keep:       " + keep,
 	}
 	if plan.CheckedAt != nil {
-		lines = append(lines, fmt.Sprintf("Checked:    %s, %s", output.TimeInZone(plan.CheckedAt, plan.Schedule), cmp.Or(plan.Damage, plan.CheckError, "no errors")))
+		lines = append(lines, fmt.Sprintf("Checked:    %s, %s",
+			output.TimeInZone(plan.CheckedAt, plan.Schedule), cmp.Or(plan.Damage, plan.CheckError, "no errors")))
 	}
 	if plan.WaitingFor != "" {
 		lines = append(lines, fmt.Sprintf("Waiting:    since %s, for %s", output.TimeInZone(plan.WaitingSince, plan.Schedule), plan.WaitingFor))

@@ -75,7 +75,8 @@ func pruneProgress(asked, plan *skep.BackupPlan) (output.Step, error) {
 		return output.Step{}, command.Exitf(command.ExitFailed, "the storage is append-only: remove old backups from another machine, "+
 			`as "Remove old backups yourself" in docs/reference/backups.md shows`)
 	}
-	return output.Step{Text: "applied the retention " + retentionText(plan.Keep) + "; to keep less, repeat 'swarmctl backup init' with --keep", Reached: true}, nil
+	text := "applied the retention " + retentionText(plan.Keep) + "; to keep less, repeat 'swarmctl backup init' with --keep"
+	return output.Step{Text: text, Reached: true}, nil
 }
 
 // maintainBackups asks for work on the repository, and follows it. progress also gets the plan as of the request.
@@ -87,6 +88,6 @@ func maintainBackups(
 		if err != nil {
 			return err
 		}
-		return AwaitPlan(ctx, a, client, func(_ context.Context, plan *skep.BackupPlan) (output.Step, error) { return progress(asked.Plan, plan) })
+		return AwaitBackupPlan(ctx, a, client, func(_ context.Context, plan *skep.BackupPlan) (output.Step, error) { return progress(asked.Plan, plan) })
 	})
 }

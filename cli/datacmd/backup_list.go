@@ -38,7 +38,7 @@ REVISION is the revision that the data's stack had at the time.`,
 				case len(args) == 1 && (all || args[0] == ""):
 					return command.UsageError(c, errors.New("give either the name of a volume or --all"))
 				case len(args) == 1:
-					name, err := FindData(c.Context(), a, args[0])
+					name, err := FindDataName(c.Context(), a, args[0])
 					if err != nil {
 						return err
 					}
@@ -65,7 +65,7 @@ func listBackups(ctx context.Context, a *command.App, client skep.DataBackupsCli
 		return output.WriteJSONArray(a.Out, r.Backups)
 	}
 	defer adviseOnFolders(ctx, a, r.Backups)
-	return output.Rows(a.Console, r.Backups, []output.Column[*skep.DataBackup]{
+	return output.PrintTable(a.Console, r.Backups, []output.Column[*skep.DataBackup]{
 		{Title: "NAME", Value: (*skep.DataBackup).GetName},
 		{Title: "NODE", Value: (*skep.DataBackup).GetHostname},
 		{Title: "LAST GOOD", Value: func(b *skep.DataBackup) string { return cmp.Or(output.Age(time.Now(), b.SavedAt), "never") }},
@@ -119,7 +119,7 @@ func crashText(c *skep.BackupContext) string {
 // snapshotRevision returns the revision of the stack that has used the data. If several have, each is named.
 func snapshotRevision(s *skep.BackupSnapshot) string {
 	stacks := s.Context.GetStacks()
-	return output.Every(stacks, func(stack *skep.BackedUpStack) string {
+	return output.JoinAll(stacks, func(stack *skep.BackedUpStack) string {
 		if len(stacks) > 1 {
 			return fmt.Sprintf("%s %d", stack.Name, stack.Revision)
 		}
@@ -180,7 +180,7 @@ func listSnapshots(ctx context.Context, a *command.App, client skep.DataBackupsC
 	if name == "" {
 		columns = slices.Insert(columns, 1, output.Column[*skep.BackupSnapshot]{Title: "NAME", Value: (*skep.BackupSnapshot).GetName})
 	}
-	return output.Rows(a.Console, r.Snapshots, columns)
+	return output.PrintTable(a.Console, r.Snapshots, columns)
 }
 
 // snapshotSize returns "" if the size is unknown.

@@ -15,9 +15,9 @@ import (
 	"skep/internal/sys/escape"
 )
 
-// FindData is [dataName] for an argument that may also be a relative path, or a volume key of the working directory's
+// FindDataName is [dataName] for an argument that may also be a relative path, or a volume key of the working directory's
 // project. A name that the backups know keeps its meaning.
-func FindData(ctx context.Context, a *command.App, argument string) (string, error) {
+func FindDataName(ctx context.Context, a *command.App, argument string) (string, error) {
 	if argument == "" || filepath.IsAbs(argument) {
 		return dataName(argument), nil
 	}

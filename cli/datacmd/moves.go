@@ -14,8 +14,8 @@ import (
 	"skep/cli/output"
 )
 
-// MoveFlags are the flags that drain and rebalance share.
-type MoveFlags struct {
+// TaskMoveFlags are the flags that drain and rebalance share.
+type TaskMoveFlags struct {
 	command.WaitFlags
 	deadline time.Duration
 }
@@ -24,14 +24,15 @@ type MoveFlags struct {
 // the last tasks stop.
 const deadlineMargin = 5 * time.Minute
 
-func (f *MoveFlags) Register(c *cobra.Command, deadlineUsage string) {
+// Register defines the flags on c. deadlineUsage is the help for --deadline.
+func (f *TaskMoveFlags) Register(c *cobra.Command, deadlineUsage string) {
 	c.Flags().DurationVar(&f.deadline, "deadline", 0, deadlineUsage+" (default: the service label skep.disruption.deadline, or 10m)")
 	c.Flags().DurationVar(&f.Timeout, "timeout", 0, "Stop waiting after `TIME`; the operation continues (default: 5m after the deadline)")
 	c.Flags().BoolVarP(&f.Quiet, "quiet", "q", false, "Suppress progress output")
 }
 
 // RequestedDeadline returns the value of --deadline, or nil if it was not given.
-func (f *MoveFlags) RequestedDeadline(c *cobra.Command) *durationpb.Duration {
+func (f *TaskMoveFlags) RequestedDeadline(c *cobra.Command) *durationpb.Duration {
 	if !c.Flags().Changed("deadline") {
 		return nil
 	}
@@ -39,7 +40,7 @@ func (f *MoveFlags) RequestedDeadline(c *cobra.Command) *durationpb.Duration {
 }
 
 // WaitFor returns the wait flags for moves, with the default timeout filled in.
-func (f *MoveFlags) WaitFor(moves []*skep.TaskMove) command.WaitFlags {
+func (f *TaskMoveFlags) WaitFor(moves []*skep.TaskMove) command.WaitFlags {
 	flags := f.WaitFlags
 	if flags.Timeout == 0 {
 		flags.Timeout = deadlineMargin
@@ -50,14 +51,15 @@ func (f *MoveFlags) WaitFor(moves []*skep.TaskMove) command.WaitFlags {
 	return flags
 }
 
-func Unfinished(m *skep.TaskMove) bool {
+// IsUnfinishedMove reports whether the move of a task is waiting, blocked or under way.
+func IsUnfinishedMove(m *skep.TaskMove) bool {
 	return m.State == skep.TaskMove_WAITING || m.State == skep.TaskMove_BLOCKED || m.State == skep.TaskMove_MOVING
 }
 
-// MoveProgress summarizes moves out of a total, and names the one that matters most: a blocked move,
+// TaskMoveProgress summarizes moves out of a total, and names the one that matters most: a blocked move,
 // else one under way, else a waiting one.
-func MoveProgress(moves []*skep.TaskMove, total int) output.Step {
-	left := slices.DeleteFunc(slices.Clone(moves), func(m *skep.TaskMove) bool { return !Unfinished(m) })
+func TaskMoveProgress(moves []*skep.TaskMove, total int) output.Step {
+	left := slices.DeleteFunc(slices.Clone(moves), func(m *skep.TaskMove) bool { return !IsUnfinishedMove(m) })
 	s := output.Step{Done: total - len(left), All: total, Reached: len(left) == 0}
 	if total == 0 {
 		s.Text = "no tasks left"

@@ -15,8 +15,9 @@ import (
 	"skep/cli/output"
 )
 
+// NewVolumeCommand returns "swarmctl volume" and its subcommands.
 func NewVolumeCommand(a *command.App) *cobra.Command {
-	return command.Group("volume", "List, restore and move the data of services",
+	return command.NewGroup("volume", "List, restore and move the data of services",
 		newVolumeCreateCommand(a), newVolumeListCommand(a), newVolumeInspectCommand(a), newVolumeUpdateCommand(a),
 		newVolumeAvailabilityCommand(a, "activate", "Allow new tasks to use one or more volumes", "active", api.VolumeSpec_ACTIVE),
 		newVolumeAvailabilityCommand(a, "pause", "Prevent new tasks from using one or more volumes", "paused", api.VolumeSpec_PAUSE),
@@ -27,6 +28,7 @@ func NewVolumeCommand(a *command.App) *cobra.Command {
 	)
 }
 
+// VolumeFinder finds cluster volumes. It rejects the name of a local volume, which must not be taken for a prefix.
 func VolumeFinder(a *command.App, control api.ControlClient) command.Finder[*api.Volume] {
 	return command.Finder[*api.Volume]{
 		Kind:        "volume",
@@ -83,7 +85,7 @@ func newVolumeListCommand(a *command.App) *cobra.Command {
 				{Title: "NAME", Value: volumeName},
 				{Title: "GROUP", Value: func(v *api.Volume) string { return v.GetSpec().GetGroup() }},
 				{Title: "DRIVER", Value: func(v *api.Volume) string { return v.GetSpec().GetDriver().GetName() }},
-				{Title: "AVAILABILITY", Value: func(v *api.Volume) string { return output.Title(v.GetSpec().GetAvailability()) }},
+				{Title: "AVAILABILITY", Value: func(v *api.Volume) string { return output.EnumTitle(v.GetSpec().GetAvailability()) }},
 				{Title: "STATUS", Value: volumeStatus},
 			}}
 			printCluster := func() error { return output.List(a.Console, options, r.Volumes, l) }
@@ -122,9 +124,9 @@ func summarizeVolume(s *output.Summary, v *api.Volume, nodes map[string]string) 
 	s.Line("Driver", spec.GetDriver().GetName())
 	s.Labels("Driver option", spec.GetDriver().GetOptions())
 	s.Labels("Label", spec.GetAnnotations().GetLabels())
-	s.Line("Availability", output.Title(spec.GetAvailability()))
-	s.Line("Scope", output.Title(spec.GetAccessMode().GetScope()))
-	s.Line("Sharing", output.Title(spec.GetAccessMode().GetSharing()))
+	s.Line("Availability", output.EnumTitle(spec.GetAvailability()))
+	s.Line("Scope", output.EnumTitle(spec.GetAccessMode().GetScope()))
+	s.Line("Sharing", output.EnumTitle(spec.GetAccessMode().GetSharing()))
 	s.Line("Status", volumeStatus(v))
 	if size := info.GetCapacityBytes(); size > 0 {
 		s.Line("Size", output.BytesText(size))
@@ -142,7 +144,7 @@ func summarizeVolume(s *output.Summary, v *api.Volume, nodes map[string]string) 
 		if name == "" {
 			name = p.NodeId
 		}
-		s.Line("Node", strings.TrimSuffix(fmt.Sprintf("%s, %s: %s", name, strings.ToLower(output.Title(p.State)), p.Message), ": "))
+		s.Line("Node", strings.TrimSuffix(fmt.Sprintf("%s, %s: %s", name, strings.ToLower(output.EnumTitle(p.State)), p.Message), ": "))
 	}
 }
 
@@ -191,7 +193,7 @@ func newVolumeUpdateCommand(a *command.App) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&availability, "availability", "", "`AVAILABILITY` of the volume: active, pause or drain")
-	add = command.Pairs(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
+	add = command.PairsFlag(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
 	c.Flags().StringSliceVar(&remove, "label-rm", nil, "Remove a label by `KEY`")
 	return c
 }
@@ -205,7 +207,7 @@ func newVolumeAvailabilityCommand(a *command.App, verb, short, already string, w
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, VolumeFinder(a, control), args, func(v *api.Volume) error {
+			return command.ForEach(c.Context(), a, VolumeFinder(a, control), args, func(v *api.Volume) error {
 				if v.GetSpec().GetAvailability() == want {
 					return fmt.Errorf("volume %s is already %s", volumeName(v), already)
 				}
@@ -236,7 +238,7 @@ on the driver, a new volume with the same name finds it again.`,
 			volumes.RejectOther = func(ctx context.Context, name string) error {
 				return explainRemoval(ctx, a, rejectLocalVolume(ctx, a, name))
 			}
-			return command.Each(c.Context(), a, volumes, args, func(v *api.Volume) error {
+			return command.ForEach(c.Context(), a, volumes, args, func(v *api.Volume) error {
 				_, err := control.RemoveVolume(c.Context(), &api.RemoveVolumeRequest{VolumeId: v.Id, Force: force})
 				if err == nil {
 					fmt.Fprintln(a.Out, v.Id)

@@ -92,7 +92,7 @@ func printClaims(c *output.Console, listed []*skep.VolumeClaim) error {
 	if c.Format == "json" {
 		return output.WriteJSONArray(c.Out, listed)
 	}
-	return output.Rows(c, listed, []output.Column[*skep.VolumeClaim]{
+	return output.PrintTable(c, listed, []output.Column[*skep.VolumeClaim]{
 		{Title: "VOLUME", Value: (*skep.VolumeClaim).GetVolume},
 		{Title: "TASK", Value: claims.SlotName},
 		{Title: "NODE", Value: (*skep.VolumeClaim).GetHostname},

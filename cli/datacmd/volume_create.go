@@ -61,7 +61,7 @@ func newVolumeCreateCommand(a *command.App) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&name, "name", "", "`NAME`, if not given as an argument")
 	f.StringVarP(&driver, "driver", "d", "", "Volume `DRIVER`: the name of a CSI plugin")
-	options = command.Pairs(f, "opt", "", "Driver option `KEY=VALUE`")
+	options = command.PairsFlag(f, "opt", "", "Driver option `KEY=VALUE`")
 	f.StringVar(&group, "group", "", "Volume `GROUP`; a service can request any volume of a group")
 	f.StringVar(&scope, "scope", "single", "Access `SCOPE`: single (one node at a time) or multi")
 	f.StringVar(&sharing, "sharing", "none", "Access `SHARING`: none (one task at a time), readonly, onewriter or all")
@@ -69,7 +69,7 @@ func newVolumeCreateCommand(a *command.App) *cobra.Command {
 	f.StringVar(&size, "required-bytes", "", "Minimum `SIZE`, such as 10g")
 	f.StringVar(&limit, "limit-bytes", "", "Maximum `SIZE`, such as 20g")
 	f.StringArrayVar(&secrets, "secret", nil, "Pass a secret to the driver as `KEY=SECRET`")
-	labels = command.Pairs(f, "label", "l", "Set a label `KEY=VALUE`")
+	labels = command.PairsFlag(f, "label", "l", "Set a label `KEY=VALUE`")
 	return c
 }
 

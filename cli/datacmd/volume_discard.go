@@ -45,7 +45,7 @@ refused while a service or a container mounts it.`,
 
 func discardVolume(ctx context.Context, a *command.App, volume, node string, yes bool) error {
 	request := &skep.DiscardVolumeCopyRequest{Volume: volume, NodeId: node}
-	if err := nodeIDs(ctx, a, &request.NodeId); err != nil {
+	if err := resolveNodeIDs(ctx, a, &request.NodeId); err != nil {
 		return err
 	}
 	loss, err := discardLoss(ctx, a.Conn, volume, request.NodeId)
@@ -54,7 +54,7 @@ func discardVolume(ctx context.Context, a *command.App, volume, node string, yes
 	}
 	if loss != "" {
 		a.Warn(loss)
-		if err := ConfirmData(a, "Delete it?", "deleted", yes); err != nil {
+		if err := ConfirmDataChange(a, "Delete it?", "deleted", yes); err != nil {
 			return err
 		}
 		request.AcceptedLoss = loss
@@ -77,7 +77,8 @@ func discardLoss(ctx context.Context, c *command.Connection, volume, nodeID stri
 	if err != nil {
 		return "", err
 	}
-	listed, err := skep.NewLocalVolumesClient(command.RetryingConn{ClientConnInterface: conn, Notices: c.Notices}).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{})
+	volumes := skep.NewLocalVolumesClient(command.RetryingConn{ClientConnInterface: conn, Notices: c.Notices})
+	listed, err := volumes.ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{})
 	if err != nil {
 		return "", err
 	}

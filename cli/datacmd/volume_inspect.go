@@ -77,7 +77,7 @@ func inspectLocalVolume(c *output.Console, copies []localVolume) error {
 	if c.Format == "json" {
 		return output.WriteJSONArray(c.Out, copies)
 	}
-	s := &output.Summary{W: output.Table(c.Out)}
+	s := &output.Summary{Writer: output.NewTabWriter(c.Out)}
 	s.Line("Name", copies[0].Name)
 	s.Line("Driver", "local")
 	for _, v := range copies {
@@ -86,7 +86,7 @@ func inspectLocalVolume(c *output.Console, copies []localVolume) error {
 		s.Line("  Users", strings.Join(v.Users, ", "))
 		s.Line("  If discarded", v.DiscardLoss)
 	}
-	return s.W.Flush()
+	return s.Writer.Flush()
 }
 
 // explainRemoval replaces a localVolumeError with one that says how to delete each copy. It returns other errors as they are.

@@ -28,7 +28,7 @@ func (v localVolume) stateText() string {
 	return v.State + " (unverified)"
 }
 
-func localVolumes(c *command.Connection) (skep.LocalVolumesClient, error) {
+func localVolumesClient(c *command.Connection) (skep.LocalVolumesClient, error) {
 	conn, err := c.Dial()
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func localVolumes(c *command.Connection) (skep.LocalVolumesClient, error) {
 // fetchLocalVolumes prints the manager's warnings, and returns the volumes. Unless they are required, it returns
 // none if the user may not see them.
 func fetchLocalVolumes(ctx context.Context, a *command.App, sizes, required bool) ([]localVolume, error) {
-	client, err := localVolumes(a.Conn)
+	client, err := localVolumesClient(a.Conn)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func fetchLocalVolumes(ctx context.Context, a *command.App, sizes, required bool
 	return volumes, err
 }
 
-// HasDeployRole returns false if the manager does not tell.
+// hasDeployRole reports whether the caller has that role. It returns false if the manager does not tell.
 func hasDeployRole(ctx context.Context, a *command.App) bool {
 	conn, err := a.Conn.Dial()
 	if err != nil {
@@ -119,7 +119,7 @@ func printVolumeTables(
 		}
 		fmt.Fprintln(a.Out)
 	}
-	return output.Rows(a.Console, local, l.Columns)
+	return output.PrintTable(a.Console, local, l.Columns)
 }
 
 func newVolumeConfirmCommand(a *command.App) *cobra.Command {
@@ -136,7 +136,7 @@ A task also waits while the disk with one of its folders is not mounted. If that
 is gone for good, confirm the folder, and the task starts with what the folder has now.`,
 		Example: "  swarmctl volume confirm shop_db --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
-			client, err := localVolumes(a.Conn)
+			client, err := localVolumesClient(a.Conn)
 			if err != nil {
 				return err
 			}

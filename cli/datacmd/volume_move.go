@@ -24,8 +24,8 @@ func withVolumeMoves(a *command.App, f func(skep.VolumeMovesClient) error) error
 	return command.WithClient(a.Conn, skep.NewVolumeMovesClient, f)
 }
 
-// nodeIDs replaces each reference to a node that is not empty with the node's ID.
-func nodeIDs(ctx context.Context, a *command.App, references ...*string) error {
+// resolveNodeIDs replaces each reference to a node that is not empty with the node's ID.
+func resolveNodeIDs(ctx context.Context, a *command.App, references ...*string) error {
 	control, err := a.Conn.Control()
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ need swarmd with --engine.`,
 
 // MoveData shows a plan, asks, and runs it. It reports whether there was anything to move.
 func MoveData(ctx context.Context, a *command.App, flags *DataMoveFlags) (moved bool, _ error) {
-	if err := nodeIDs(ctx, a, &flags.Request.From, &flags.Request.To); err != nil {
+	if err := resolveNodeIDs(ctx, a, &flags.Request.From, &flags.Request.To); err != nil {
 		return false, err
 	}
 	err := withVolumeMoves(a, func(client skep.VolumeMovesClient) error {
@@ -99,12 +99,12 @@ func MoveData(ctx context.Context, a *command.App, flags *DataMoveFlags) (moved 
 		printMovePlan(a, plan)
 		moved = len(plan.Moves) > 0
 		if !moved && plan.LeavesFiles {
-			return ConfirmData(a, "Drain the node without those files?", "drained", flags.Yes)
+			return ConfirmDataChange(a, "Drain the node without those files?", "drained", flags.Yes)
 		}
 		if !moved {
 			return nil
 		}
-		if err := ConfirmData(a, "Move?", "moved", flags.Yes); err != nil {
+		if err := ConfirmDataChange(a, "Move?", "moved", flags.Yes); err != nil {
 			return err
 		}
 		moves := volumeMoves(client)
@@ -184,8 +184,8 @@ func movedDataText(v *skep.MovedVolume, to *skep.MoveEndpoint) string {
 	return text
 }
 
-// ConfirmData asks a question before data is moved or restored, unless yes is set.
-func ConfirmData(a *command.App, question, participle string, yes bool) error {
+// ConfirmDataChange asks a question before data is moved or restored, unless yes is set.
+func ConfirmDataChange(a *command.App, question, participle string, yes bool) error {
 	if yes {
 		return nil
 	}
@@ -315,7 +315,7 @@ func newVolumeMovesCommand(a *command.App) *cobra.Command {
 				if a.Format == "json" {
 					return output.WriteJSONArray(a.Out, r.Moves)
 				}
-				return output.Rows(a.Console, r.Moves, []output.Column[*skep.VolumeMove]{
+				return output.PrintTable(a.Console, r.Moves, []output.Column[*skep.VolumeMove]{
 					{Title: "VOLUMES", Value: func(m *skep.VolumeMove) string { _, names, _ := strings.Cut(move.Summary(m), " "); return names }},
 					{Title: "FROM", Value: func(m *skep.VolumeMove) string { return m.From.Hostname }},
 					{Title: "TO", Value: func(m *skep.VolumeMove) string { return m.To.Hostname }},

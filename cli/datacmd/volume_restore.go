@@ -18,6 +18,7 @@ import (
 	"skep/internal/sys/escape"
 )
 
+// WithVolumeRestores calls f with a client for the restores of volumes.
 func WithVolumeRestores(a *command.App, f func(skep.VolumeRestoresClient) error) error {
 	return command.WithClient(a.Conn, skep.NewVolumeRestoresClient, f)
 }
@@ -75,10 +76,10 @@ The restore continues if this command is interrupted.`,
 				}
 			}
 			var err error
-			if request.Name, err = FindData(c.Context(), a, request.Name); err != nil {
+			if request.Name, err = FindDataName(c.Context(), a, request.Name); err != nil {
 				return err
 			}
-			if err := nodeIDs(c.Context(), a, &request.To); err != nil {
+			if err := resolveNodeIDs(c.Context(), a, &request.To); err != nil {
 				return err
 			}
 			return WithVolumeRestores(a, func(client skep.VolumeRestoresClient) error { return restoreData(c.Context(), a, client, request, yes) })
@@ -110,7 +111,7 @@ func restoreData(ctx context.Context, a *command.App, client skep.VolumeRestores
 		return nil
 	}
 	printRestorePlan(a, plan)
-	if err := ConfirmData(a, "Restore?", "restored", yes || request.As != ""); err != nil {
+	if err := ConfirmDataChange(a, "Restore?", "restored", yes || request.As != ""); err != nil {
 		return err
 	}
 	restores := VolumeRestores(client)
@@ -196,6 +197,7 @@ func printRestorePlan(a *command.App, plan *skep.PlanVolumeRestoresResponse) {
 	a.Warn(slices.Concat(plan.Warnings, plan.Obstacles)...)
 }
 
+// VolumeRestores returns the means to start and follow restores through client.
 func VolumeRestores(client skep.VolumeRestoresClient) command.DataOperations[*skep.VolumeRestore] {
 	return command.DataOperations[*skep.VolumeRestore]{
 		Name: "restore", Describe: RestoredNames,
@@ -206,6 +208,7 @@ func VolumeRestores(client skep.VolumeRestoresClient) command.DataOperations[*sk
 	}
 }
 
+// RestoreProgress summarizes restores. A staged restore counts as finished only after its cleanup.
 func RestoreProgress(restores []*skep.VolumeRestore) output.Step {
 	s := output.Step{All: len(restores)}
 	for _, r := range restores {
@@ -238,6 +241,7 @@ func printRestored(a *command.App, restores []*skep.VolumeRestore, planned []str
 	return failures
 }
 
+// RestoredNames lists the volumes and folders of a restore, separated by commas.
 func RestoredNames(r *skep.VolumeRestore) string {
 	var names []string
 	for _, d := range r.Data {
@@ -286,7 +290,7 @@ func newVolumeRestoresCommand(a *command.App) *cobra.Command {
 				for _, restore := range r.Restores {
 					a.Warn(restore.Warnings...)
 				}
-				return output.Rows(a.Console, r.Restores, []output.Column[*skep.VolumeRestore]{
+				return output.PrintTable(a.Console, r.Restores, []output.Column[*skep.VolumeRestore]{
 					{Title: "DATA", Value: RestoredNames},
 					{Title: "NODE", Value: func(r *skep.VolumeRestore) string { return r.To.Hostname }},
 					{Title: "STARTED", Value: func(r *skep.VolumeRestore) string { return output.Age(time.Now(), r.StartedAt) }},

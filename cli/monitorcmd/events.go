@@ -28,6 +28,7 @@ const (
 	reconnectDelay = time.Second
 )
 
+// NewEventsCommand returns "swarmctl events".
 func NewEventsCommand(a *command.App) *cobra.Command {
 	var (
 		filterArgs []string

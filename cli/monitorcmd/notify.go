@@ -19,8 +19,9 @@ import (
 
 const notifyFormats = "json, slack, discord, ntfy or gotify"
 
+// NewNotifyCommand returns "swarmctl notify" and its subcommands.
 func NewNotifyCommand(a *command.App) *cobra.Command {
-	return command.Group("notify", "Manage the receivers of notifications about problems",
+	return command.NewGroup("notify", "Manage the receivers of notifications about problems",
 		newNotifyAddCommand(a), newNotifyListCommand(a), newNotifyRemoveCommand(a), newNotifyTestCommand(a))
 }
 

@@ -19,6 +19,7 @@ import (
 // statsPause separates two measurements, each of which takes about a second.
 const statsPause = time.Second
 
+// NewStatsCommand returns "swarmctl stats".
 func NewStatsCommand(a *command.App) *cobra.Command {
 	var once bool
 	c := &cobra.Command{
@@ -30,7 +31,7 @@ Nodes that did not answer are listed; with --no-stream they make the exit status
 With -o json, each measurement is one line.`,
 		Example: "  swarmctl stats\n  swarmctl stats web --no-stream -o json",
 		RunE: func(c *cobra.Command, args []string) error {
-			err := stats(c.Context(), a, args, once)
+			err := showStats(c.Context(), a, args, once)
 			if !once && c.Context().Err() != nil {
 				return nil //nolint:nilerr // interrupting is how this command ends
 			}
@@ -41,7 +42,7 @@ With -o json, each measurement is one line.`,
 	return c
 }
 
-func stats(ctx context.Context, a *command.App, services []string, once bool) error {
+func showStats(ctx context.Context, a *command.App, services []string, once bool) error {
 	control, err := a.Conn.Control()
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func printStats(c *output.Console, r *skep.StatsResponse) error {
 	if c.NoResolve {
 		node = (*skep.TaskStats).GetNodeId
 	}
-	err := output.Rows(c, r.GetTasks(), []output.Column[*skep.TaskStats]{
+	err := output.PrintTable(c, r.GetTasks(), []output.Column[*skep.TaskStats]{
 		{Title: "NAME", Value: (*skep.TaskStats).GetName},
 		{Title: "NODE", Value: node},
 		{Title: "CPU", Value: measured(describe.CPU)},

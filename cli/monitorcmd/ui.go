@@ -14,10 +14,11 @@ import (
 	"skep/internal/sys/escape"
 )
 
+// NewUICommand returns "swarmctl ui" and its subcommands.
 func NewUICommand(a *command.App) *cobra.Command {
 	token := newUITokenCommand(a)
 	token.AddCommand(newUITokenListCommand(a), newUITokenRemoveCommand(a))
-	return command.Group("ui", "Open the dashboard, and manage its tokens", newUIOpenCommand(a), token)
+	return command.NewGroup("ui", "Open the dashboard, and manage its tokens", newUIOpenCommand(a), token)
 }
 
 func withTokens(c *command.Connection, f func(skep.DashboardTokensClient) error) error {

@@ -22,10 +22,12 @@ type DashboardRelay struct {
 	visited     atomic.Bool
 }
 
+// NewDashboardRelay returns a relay with a new token and a new one-time path. errorText formats a manager's errors.
 func NewDashboardRelay(pages skep.DashboardPagesClient, errorText func(error) string) *DashboardRelay {
 	return &DashboardRelay{pages: pages, errorText: errorText, Token: rand.Text(), OneTimePath: "/login/" + rand.Text()}
 }
 
+// LoginPath returns the path, with the token in its fragment, at which a browser logs in.
 func (d *DashboardRelay) LoginPath() string { return "/#token=" + d.Token }
 
 // Check returns an error unless the server sends its dashboard.
@@ -39,6 +41,7 @@ func (d *DashboardRelay) Check(ctx context.Context) error {
 	return err
 }
 
+// ServeHTTP answers a browser. It accepts only GET, because the dashboard is read-only.
 func (d *DashboardRelay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet {
 		w.Header().Set("Allow", http.MethodGet)

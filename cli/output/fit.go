@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"skep/internal/sys/escape"
 )
 
 const (
@@ -91,21 +89,4 @@ func forTerminal[T any](columns []Column[T]) []Column[T] {
 		}
 	}
 	return out
-}
-
-// wrapText is wrapLines, except for a text with a command, which must work when pasted.
-func wrapText(columns int, text string) []string {
-	if strings.Contains(text, " '") {
-		return []string{text}
-	}
-	return wrapLines(columns, text)
-}
-
-// Paragraph prints one line of text, or on a terminal as many as it needs.
-func (c *Console) Paragraph(text string) {
-	text = escape.Line(text)
-	if columns, _ := terminalSize(c.Out); IsTerminal(c.Out) {
-		text = strings.Join(wrapText(columns, text), "\n")
-	}
-	fmt.Fprintln(c.Out, text)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skep/api"
 	"skep/internal/sys/escape"
 )
 
@@ -54,23 +53,7 @@ func List[T Object](c *Console, o ListOptions, items []T, l Listing[T]) error {
 	case o.NoTrunc || !IsTerminal(c.Out):
 		return writeTable(c.Out, tableCells(items, l.Columns))
 	}
-	return Rows(c, items, forTerminal(l.Columns))
-}
-
-// Annotated is an object whose spec has a name and labels.
-type Annotated[S AnnotatedSpec] interface {
-	Object
-	GetSpec() S
-}
-
-type AnnotatedSpec interface{ GetAnnotations() *api.Annotations }
-
-func SpecName[T Annotated[S], S AnnotatedSpec](o T) string {
-	return o.GetSpec().GetAnnotations().GetName()
-}
-
-func SpecLabels[T Annotated[S], S AnnotatedSpec](o T) map[string]string {
-	return o.GetSpec().GetAnnotations().GetLabels()
+	return PrintTable(c, items, forTerminal(l.Columns))
 }
 
 // Truncate shortens text to fit a table column, unless --no-trunc is set.

@@ -8,9 +8,10 @@ import (
 )
 
 // Filters maps the keys of --filter to their implementation.
-type Filters[T any] map[string]filter[T]
+type Filters[T any] map[string]Filter[T]
 
-type filter[T any] struct {
+// Filter implements one key of --filter.
+type Filter[T any] struct {
 	Match   func(item T, value string) bool
 	choices []string // the valid values, or nil for any
 	all     bool     // repeated values must all match, instead of any
@@ -24,20 +25,20 @@ func CommonFilters[T Object](name func(T) string, labels func(T) map[string]stri
 }
 
 // ByText compares a field with the value, ignoring case.
-func ByText[T any](field func(T) string, compare func(field, value string) bool) filter[T] {
-	return filter[T]{Match: func(item T, v string) bool { return compare(strings.ToLower(field(item)), strings.ToLower(v)) }}
+func ByText[T any](field func(T) string, compare func(field, value string) bool) Filter[T] {
+	return Filter[T]{Match: func(item T, v string) bool { return compare(strings.ToLower(field(item)), strings.ToLower(v)) }}
 }
 
 // ByValue matches a field that equals the value.
-func ByValue[T any](field func(T) string, choices ...string) filter[T] {
+func ByValue[T any](field func(T) string, choices ...string) Filter[T] {
 	f := ByText(field, strings.EqualFold)
 	f.choices = choices
 	return f
 }
 
 // ByLabel matches KEY or KEY=VALUE.
-func ByLabel[T any](labels func(T) map[string]string) filter[T] {
-	return filter[T]{all: true, Match: func(item T, v string) bool {
+func ByLabel[T any](labels func(T) map[string]string) Filter[T] {
+	return Filter[T]{all: true, Match: func(item T, v string) bool {
 		key, want, hasValue := strings.Cut(v, "=")
 		have, ok := labels(item)[key]
 		return ok && (!hasValue || have == want)
@@ -77,7 +78,7 @@ func (f Filters[T]) Parse(args []string) (matches func(T) bool, err error) {
 	}, nil
 }
 
-func (f filter[T]) accepts(item T, values []string) bool {
+func (f Filter[T]) accepts(item T, values []string) bool {
 	if f.all {
 		return !slices.ContainsFunc(values, func(v string) bool { return !f.Match(item, v) })
 	}

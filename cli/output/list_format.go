@@ -84,7 +84,7 @@ func (l Listing[T]) printTemplate(w io.Writer, format string, items []T) error {
 		_, err := body.WriteTo(w)
 		return err
 	}
-	aligned := Table(&trimmer{w: w})
+	aligned := NewTabWriter(&trimmer{w: w})
 	if err := t.Funcs(templates.HeaderFunctions).Execute(aligned, header); err != nil {
 		return invalid(err)
 	}

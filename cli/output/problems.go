@@ -7,6 +7,7 @@ import (
 	"skep/internal/sys/escape"
 )
 
+// PrintProblems prints each problem with its cause and the next step.
 func (c *Console) PrintProblems(problems []*skep.Problem) {
 	for _, p := range problems {
 		fmt.Fprintln(c.Out)
@@ -27,5 +28,5 @@ func severity(s skep.Problem_Severity) string {
 	if s == skep.Problem_UNKNOWN {
 		return "Problem"
 	}
-	return Title(s)
+	return EnumTitle(s)
 }

@@ -24,31 +24,18 @@ func PrintNotes(w io.Writer, notes []remark.Remark) {
 	}
 }
 
-// GroupBy splits items into groups with the same key, in the order of their first items.
-func GroupBy[T any, K comparable](items []T, key func(T) K) [][]T {
-	var groups [][]T
-	index := map[K]int{}
-	for _, item := range items {
-		k := key(item)
-		if _, known := index[k]; !known {
-			index[k], groups = len(groups), append(groups, nil)
-		}
-		groups[index[k]] = append(groups[index[k]], item)
-	}
-	return groups
-}
-
 // GroupNotes groups the notes that differ only in the name of their object.
 func GroupNotes(notes []remark.Remark) [][]remark.Remark { return GroupBy(notes, AppearanceOf) }
 
-// appearance is how a remark is printed, apart from the name of its subject.
-type appearance struct {
+// Appearance is how a remark is printed, apart from the name of its subject.
+type Appearance struct {
 	kind, sentence string
 	severity       remark.Severity
 }
 
-func AppearanceOf(r remark.Remark) appearance {
-	return appearance{r.Subject.Kind, r.Sentence(), r.Severity}
+// AppearanceOf returns a value that is equal for remarks that can share a line.
+func AppearanceOf(r remark.Remark) Appearance {
+	return Appearance{r.Subject.Kind, r.Sentence(), r.Severity}
 }
 
 // NoteLines returns one line for each group: "services a, b: TEXT".

@@ -3,12 +3,9 @@ package output
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/term"
 
 	"skep/internal/sys/escape"
 )
@@ -32,6 +29,8 @@ type Reporter interface {
 	End()
 }
 
+// NewReporter returns a reporter that redraws its report on a terminal, and otherwise prints timestamped lines. name prefixes
+// the report.
 func NewReporter(out io.Writer, name string) Reporter {
 	if IsTerminal(out) {
 		return &screenReporter{out: out, name: name, began: time.Now(), size: func() (int, int) { return terminalSize(out) }}
@@ -124,39 +123,7 @@ func (r *screenReporter) Report(s Step) {
 	r.draw(lines[:min(len(lines), room)])
 }
 
-// wrapLines breaks lines at spaces, and indents their continuations.
-func wrapLines(columns int, lines ...string) (wrapped []string) {
-	const indent = "      "
-	columns = max(columns, 2*len(indent))
-	for _, line := range lines {
-		for end := fitting(line, columns); end < len(line); end = fitting(line, columns) {
-			if space := strings.LastIndexByte(line[:end+1], ' '); space > len(indent) {
-				end = space
-			}
-			wrapped = append(wrapped, line[:end])
-			line = indent + strings.TrimLeft(line[end:], " ")
-		}
-		wrapped = append(wrapped, line)
-	}
-	return wrapped
-}
-
-// fitting returns how many bytes of line are sure to fit in columns.
-func fitting(line string, columns int) int {
-	const firstWide = '\u1100' // from here on, a character may take two columns
-	for i, c := range line {
-		columns--
-		if c >= firstWide {
-			columns--
-		}
-		if columns < 0 {
-			return i
-		}
-	}
-	return len(line)
-}
-
-// end leaves only the summary on the screen, unless its bar would stay unfinished.
+// End leaves only the summary on the screen, unless its bar would stay unfinished.
 func (r *screenReporter) End() {
 	if r.stoppedShort {
 		r.draw(nil)
@@ -190,14 +157,4 @@ func bar(done, all int) string {
 	}
 	full := min(barWidth*done/all, barWidth)
 	return " [" + strings.Repeat("=", full) + strings.Repeat(" ", barWidth-full) + "]"
-}
-
-func terminalSize(w io.Writer) (columns, rows int) {
-	if f, ok := w.(*os.File); ok {
-		if columns, rows, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 && rows > 0 {
-			return columns, rows
-		}
-	}
-	const defaultColumns, defaultRows = 80, 24
-	return defaultColumns, defaultRows
 }

@@ -22,7 +22,7 @@ type lineReporter struct {
 	name     string
 	began    time.Time
 	interval time.Duration
-	// omitsLast makes end drop a change that is not due yet.
+	// omitsLast makes End drop a change that is not due yet.
 	omitsLast bool
 
 	mu      sync.Mutex

@@ -19,18 +19,19 @@ type Step struct {
 	// Delayed means that a task is waiting out its stop delay, or a deploy its grace period, which the default timeout does not count.
 	Delayed bool
 	Wait
-	// Timeout is when the whole wait ends. await supplies the command's own.
+	// Timeout is when the whole wait ends. A command that polls supplies its own.
 	Timeout time.Time
 }
 
 // Wait is what a step or a part shows besides its text.
 type Wait struct {
-	// TaskID names a starting task, and check is the output of its failing health check.
+	// TaskID names a starting task, and Check is the output of its failing health check.
 	TaskID, Check string
 	// deadline is when the swarm gives up. It is zero or past if there is none.
 	deadline time.Time
 }
 
+// WaitOf converts the leader's description of a wait, which may be nil.
 func WaitOf(w *skep.Wait) Wait {
 	return Wait{TaskID: w.GetTaskId(), deadline: w.GetDeadline().AsTime()}
 }

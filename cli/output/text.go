@@ -1,39 +1,24 @@
 package output
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
-	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"github.com/docker/go-units"
 
-	"skep/api/skep"
 	"skep/internal/service/describe"
 )
 
-// TimeLeft formats the time until t: "89 days left".
-func TimeLeft(now time.Time, t *timestamppb.Timestamp) string {
-	switch {
-	case t == nil:
-		return ""
-	case !t.AsTime().After(now):
-		return "expired"
-	}
-	return strings.TrimSuffix(Age(t.AsTime(), timestamppb.New(now)), " ago") + " left"
-}
+// BytesText formats a size in binary units: "512MiB".
+func BytesText(n int64) string { return units.BytesSize(float64(n)) }
 
-func SortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
-
-// TimeInZone formats t in the time zone of a schedule.
-func TimeInZone(t *timestamppb.Timestamp, j *skep.JobSchedule) string {
-	if t == nil {
+// EnumTitle turns an enum's name into a word: "RUNNING" into "Running".
+func EnumTitle(enum fmt.Stringer) string {
+	s := strings.ReplaceAll(enum.String(), "_", " ")
+	if s == "" {
 		return ""
 	}
-	zone, _ := time.LoadLocation(j.GetTimezone())
-	return t.AsTime().In(cmp.Or(zone, time.UTC)).Format("2006-01-02 15:04 MST")
+	return s[:1] + strings.ToLower(s[1:])
 }
 
 // Plural formats a count: "1 entry", "5 entries".
@@ -44,6 +29,9 @@ func Plural[N int | uint32 | uint64](n N, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
+// TaskCount formats a number of tasks: "1 task", "5 tasks".
+func TaskCount(n int) string { return Plural(n, "task", "tasks") }
+
 // OneOf formats "a, b or c".
 func OneOf(choices []string) string {
 	last := len(choices) - 1
@@ -53,15 +41,13 @@ func OneOf(choices []string) string {
 	return strings.Join(choices[:last], ", ") + " or " + choices[last]
 }
 
-func TaskCount(n int) string { return Plural(n, "task", "tasks") }
-
 // FirstFew names the first items and counts the rest: "a, b, c and 12 more".
 func FirstFew[T any](items []T, name func(T) string) string {
 	return describe.FirstFew(namesOfItems(items, name))
 }
 
-// Every names all items.
-func Every[T any](items []T, name func(T) string) string {
+// JoinAll names all items.
+func JoinAll[T any](items []T, name func(T) string) string {
 	return strings.Join(namesOfItems(items, name), ", ")
 }
 

@@ -1,18 +1,12 @@
 package output
 
-import (
-	"testing"
-	"time"
+import "testing"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-)
-
-func TestTimeLeft(t *testing.T) {
+func TestBytesText(t *testing.T) {
 	t.Parallel()
-	now := time.Now()
-	for left, want := range map[time.Duration]string{-1: "expired", 0: "expired", time.Minute: "1 minute left", 49 * time.Hour: "2 days left"} {
-		if got := TimeLeft(now, timestamppb.New(now.Add(left))); got != want {
-			t.Errorf("%s: got %q, want %q", left, got, want)
+	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1KiB", 1536: "1.5KiB", 512 << 20: "512MiB", 24 << 30: "24GiB"} {
+		if got := BytesText(n); got != want {
+			t.Errorf("%d: got %q, want %q", n, got, want)
 		}
 	}
 }

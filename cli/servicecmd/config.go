@@ -16,6 +16,7 @@ import (
 	"skep/model"
 )
 
+// NewConfigCommand returns "swarmctl config" and its subcommands.
 func NewConfigCommand(a *command.App) *cobra.Command {
 	name := func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }
 	template := func(c *api.Config) string { return c.GetSpec().GetTemplating().GetName() }

@@ -43,7 +43,7 @@ type content struct {
 }
 
 func (d dataCommands[T]) command(a *command.App) *cobra.Command {
-	return command.Group(d.kind, d.short, d.createCommand(a), d.listCommand(a), d.inspectCommand(a), d.removeCommand(a))
+	return command.NewGroup(d.kind, d.short, d.createCommand(a), d.listCommand(a), d.inspectCommand(a), d.removeCommand(a))
 }
 
 func (d dataCommands[T]) createCommand(a *command.App) *cobra.Command {
@@ -93,7 +93,7 @@ func (d dataCommands[T]) createCommand(a *command.App) *cobra.Command {
 	}
 	c.Flags().StringVar(&name, "name", "", "`NAME`, if not given as an argument")
 	c.Flags().StringVarP(&file, "file", "f", "", "Read the content from `FILE` (- for standard input)")
-	labels = command.Pairs(c.Flags(), "label", "l", "Set a label `KEY=VALUE`")
+	labels = command.PairsFlag(c.Flags(), "label", "l", "Set a label `KEY=VALUE`")
 	c.Flags().BoolVar(&template, "template", false, "Expand templates such as {{.Service.Name}} for each task")
 	c.Flags().StringVar(&templating, "template-driver", "", "Template `DRIVER`; golang is the same as --template")
 	if d.hasDriver {
@@ -174,7 +174,7 @@ func (d dataCommands[T]) removeCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, d.finder(control), args, func(v T) error {
+			return command.ForEach(c.Context(), a, d.finder(control), args, func(v T) error {
 				if err := d.remove(c.Context(), control, v.GetId()); err != nil {
 					return err
 				}

@@ -104,7 +104,7 @@ Fields of -o json (empty fields are omitted):
 			err = output.Inspect(a.Console, e, func(s *output.Summary) {
 				s.Line("Service", e.Name)
 				if c := e.Convergence; c != nil {
-					s.Line("State", strings.TrimSuffix(output.Title(c.State)+": "+cmp.Or(c.Reason, c.Wait.GetText()), ": "))
+					s.Line("State", strings.TrimSuffix(output.EnumTitle(c.State)+": "+cmp.Or(c.Reason, c.Wait.GetText()), ": "))
 					if left := time.Until(c.Wait.GetDeadline().AsTime()); left > 0 {
 						s.Line("Time left", left.Round(time.Second).String())
 					}
@@ -117,7 +117,7 @@ Fields of -o json (empty fields are omitted):
 				}
 				s.Line("Next", e.Next)
 				for _, t := range e.Tasks {
-					fmt.Fprintln(s.W)
+					fmt.Fprintln(s.Writer)
 					explainTask(s, t, time.Now())
 				}
 				if e.More > 0 {

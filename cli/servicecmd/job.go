@@ -24,8 +24,9 @@ import (
 	"skep/model"
 )
 
+// NewJobCommand returns "swarmctl job" and its subcommands.
 func NewJobCommand(a *command.App) *cobra.Command {
-	return command.Group("job", "Manage jobs",
+	return command.NewGroup("job", "Manage jobs",
 		newJobRunCommand(a), newJobListCommand(a), newJobPsCommand(a), newJobRemoveCommand(a),
 		newJobHistoryCommand(a), newJobStopCommand(a), newJobSuspendCommand(a), newJobResumeCommand(a))
 }
@@ -97,7 +98,7 @@ With --label skep.schedule="30 2 * * *", the job is created to run on that sched
 		}
 		d.PrintWarnings(c.Context())
 		fmt.Fprintln(a.Out, r.Service.Id)
-		return wait(c.Context(), a, r.Service, waiting)
+		return waitForService(c.Context(), a, r.Service, waiting)
 	}
 	return c
 }
@@ -139,7 +140,7 @@ func runAgain(ctx context.Context, a *command.App, control api.ControlClient, na
 		return err
 	}
 	fmt.Fprintln(a.Out, again.Id)
-	return wait(ctx, a, again, waiting)
+	return waitForService(ctx, a, again, waiting)
 }
 
 func newJobListCommand(a *command.App) *cobra.Command {

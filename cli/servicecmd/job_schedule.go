@@ -19,7 +19,7 @@ import (
 	"skep/internal/sys/escape"
 )
 
-func schedules(c *command.Connection) (skep.SchedulesClient, error) {
+func schedulesClient(c *command.Connection) (skep.SchedulesClient, error) {
 	conn, err := c.Dial()
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func schedulesOf(ctx context.Context, c *command.Connection, jobs ...*api.Servic
 	if !slices.ContainsFunc(jobs, func(s *api.Service) bool { return state.Scheduled(s.Spec) }) {
 		return byID, nil
 	}
-	client, err := schedules(c)
+	client, err := schedulesClient(c)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func withScheduleColumns(columns []output.Column[*api.Service], of map[string]*s
 
 // runScheduled starts a run of a scheduled job and waits for its result.
 func runScheduled(ctx context.Context, a *command.App, svc *api.Service, flags command.WaitFlags) error {
-	client, err := schedules(a.Conn)
+	client, err := schedulesClient(a.Conn)
 	if err != nil {
 		return err
 	}
@@ -121,11 +121,11 @@ func suspendJobs(ctx context.Context, a *command.App, names []string, resume boo
 	if err != nil {
 		return err
 	}
-	client, err := schedules(a.Conn)
+	client, err := schedulesClient(a.Conn)
 	if err != nil {
 		return err
 	}
-	return command.Each(ctx, a, JobFinder(control), names, func(s *api.Service) error {
+	return command.ForEach(ctx, a, JobFinder(control), names, func(s *api.Service) error {
 		_, err := client.SuspendJob(ctx, &skep.SuspendJobRequest{ServiceId: s.Id, Resume: resume})
 		if err == nil {
 			fmt.Fprintln(a.Out, s.Id)
@@ -166,17 +166,18 @@ func printRuns(c *output.Console, j *skep.JobSchedule) error {
 	if c.Format == "json" {
 		return output.WriteJSONArray(c.Out, j.GetRuns())
 	}
-	columns := RunColumns(j)
-	return output.Rows(c, j.GetRuns(), slices.Insert(columns, len(columns)-1, output.Column[*skep.JobRun]{Title: "TASK", Value: func(r *skep.JobRun) string {
+	columns := JobRunColumns(j)
+	task := output.Column[*skep.JobRun]{Title: "TASK", Value: func(r *skep.JobRun) string {
 		if len(r.TaskIds) == 0 {
 			return ""
 		}
 		return r.TaskIds[len(r.TaskIds)-1]
-	}}))
+	}}
+	return output.PrintTable(c, j.GetRuns(), slices.Insert(columns, len(columns)-1, task))
 }
 
-// RunColumns returns the columns for the runs of a job, or of the backups.
-func RunColumns(j *skep.JobSchedule) []output.Column[*skep.JobRun] {
+// JobRunColumns returns the columns for the runs of a job, or of the backups.
+func JobRunColumns(j *skep.JobSchedule) []output.Column[*skep.JobRun] {
 	return []output.Column[*skep.JobRun]{
 		{Title: "RUN", Value: func(r *skep.JobRun) string {
 			if r.StartedAt == nil {

@@ -32,7 +32,7 @@ use 'swarmctl job suspend'. A job without a run in progress is left as it is.`,
 		if err != nil {
 			return err
 		}
-		return command.Each(c.Context(), a, JobFinder(control), args, func(s *api.Service) error {
+		return command.ForEach(c.Context(), a, JobFinder(control), args, func(s *api.Service) error {
 			if err := stopRun(c.Context(), a, s); err != nil {
 				return err
 			}

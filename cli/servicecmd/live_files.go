@@ -13,8 +13,8 @@ import (
 	"skep/model"
 )
 
-// LiveFilesOfDeploy returns liveFilesAdvice for each service that has held up d.
-func LiveFilesOfDeploy(ctx context.Context, a *command.App, d *skep.StackDeploy) string {
+// DeployLiveFilesAdvice returns liveFilesAdvice for each service that has held up d.
+func DeployLiveFilesAdvice(ctx context.Context, a *command.App, d *skep.StackDeploy) string {
 	var advice strings.Builder
 	for _, s := range d.Services {
 		timedOut := d.Outcome == skep.StackDeploy_TIMED_OUT && !s.Finished

@@ -30,6 +30,7 @@ type LogFlags struct {
 // TailValue is a line count that also accepts Docker's "all".
 type TailValue uint32
 
+// Set parses a number of lines, or "all".
 func (v *TailValue) Set(text string) error {
 	if text == "all" {
 		text = "0"
@@ -39,8 +40,11 @@ func (v *TailValue) Set(text string) error {
 	return err
 }
 
+// String returns the number of lines.
 func (v *TailValue) String() string { return strconv.FormatUint(uint64(*v), 10) }
-func (*TailValue) Type() string     { return "uint32" }
+
+// Type makes the help and usage errors treat the flag as a number.
+func (*TailValue) Type() string { return "uint32" }
 
 func (f *LogFlags) register(c *cobra.Command) {
 	flags := c.Flags()
@@ -122,7 +126,7 @@ func NewLogsCommand(a *command.App, c *cobra.Command, add func(context.Context, 
 			return nil // add has warned that no service keeps logs
 		}
 		flags.Raw = flags.Raw || len(args) == 1 && len(selector.GetTaskIds()) == 1
-		return Logs(c.Context(), a, control, selector, flags)
+		return PrintLogs(c.Context(), a, control, selector, flags)
 	}
 	flags.register(c)
 	return c
@@ -141,8 +145,8 @@ func ServicesWithLogs(c *output.Console, services []*api.Service) []string {
 	return ids
 }
 
-// Logs prints the logs of the selected tasks. With --follow it resumes after a leader change.
-func Logs(ctx context.Context, a *command.App, control api.ControlClient, selector *api.LogSelector, flags LogFlags) error {
+// PrintLogs prints the logs of the selected tasks. With --follow it resumes after a leader change.
+func PrintLogs(ctx context.Context, a *command.App, control api.ControlClient, selector *api.LogSelector, flags LogFlags) error {
 	options, err := flags.options(time.Now())
 	if err != nil {
 		return err

@@ -15,8 +15,9 @@ import (
 	"skep/model"
 )
 
+// NewNetworkCommand returns "swarmctl network" and its subcommands.
 func NewNetworkCommand(a *command.App) *cobra.Command {
-	return command.Group("network", "Manage networks",
+	return command.NewGroup("network", "Manage networks",
 		newNetworkCreateCommand(a), newNetworkListCommand(a), newNetworkInspectCommand(a), newNetworkIPAMCommand(a),
 		newNetworkRemoveCommand(a), newNetworkCheckCommand(a))
 }
@@ -90,10 +91,10 @@ containers can attach to it; native processes use their node's network.`,
 	f.BoolVar(&spec.Internal, "internal", false, "Restrict external access to the network")
 	f.BoolVar(&spec.Ingress, "ingress", false, "Create the routing-mesh network; a swarm has only one")
 	f.BoolVar(&spec.Ipv6Enabled, "ipv6", false, "Enable IPv6 (requires an IPv6 subnet)")
-	labels = command.Pairs(f, "label", "l", "Set a label `KEY=VALUE`")
+	labels = command.PairsFlag(f, "label", "l", "Set a label `KEY=VALUE`")
 	f.StringVarP(&driver, "driver", "d", "", "Network `DRIVER`: overlay (default), or node-local bridge, ipvlan or macvlan")
 	f.StringVar(&from, "config-from", "", "Copy the configuration from this config-only `NETWORK` on each node")
-	options = command.Pairs(f, "opt", "", "Driver option `KEY[=VALUE]`, such as encrypted")
+	options = command.PairsFlag(f, "opt", "", "Driver option `KEY[=VALUE]`, such as encrypted")
 	flagname.AddAliases(f, map[string]string{"opts": "opt"})
 	f.StringVar(&ipamDriver, "ipam-driver", "", "IP address management `DRIVER` (default: built in)")
 	return c
@@ -117,12 +118,16 @@ func newNetworkListCommand(a *command.App) *cobra.Command {
 				return err
 			}
 			slices.SortFunc(networks, func(x, y *api.Network) int { return strings.Compare(command.NetworkName(x), command.NetworkName(y)) })
-			return output.List(a.Console, options, networks, output.Listing[*api.Network]{Filters: supported, Labels: output.SpecLabels[*api.Network], Columns: []output.Column[*api.Network]{
-				{Title: "ID", Value: (*api.Network).GetId},
-				{Title: "NAME", Value: command.NetworkName},
-				{Title: "DRIVER", Value: func(n *api.Network) string { return n.GetDriverState().GetName() }},
-				{Title: "SUBNET", Value: func(n *api.Network) string { return strings.Join(subnetsOf(n), ", ") }},
-			}})
+			listing := output.Listing[*api.Network]{
+				Filters: supported, Labels: output.SpecLabels[*api.Network],
+				Columns: []output.Column[*api.Network]{
+					{Title: "ID", Value: (*api.Network).GetId},
+					{Title: "NAME", Value: command.NetworkName},
+					{Title: "DRIVER", Value: func(n *api.Network) string { return n.GetDriverState().GetName() }},
+					{Title: "SUBNET", Value: func(n *api.Network) string { return strings.Join(subnetsOf(n), ", ") }},
+				},
+			}
+			return output.List(a.Console, options, networks, listing)
 		},
 	}
 	output.AddListFlags(c, &options, supported)
@@ -195,7 +200,7 @@ func newNetworkIPAMCommand(a *command.App) *cobra.Command {
 				fmt.Fprintf(a.Out, "Pool %s: %d of %d subnets /%d in use\n", p.GetPrefix(), p.GetUsed(), p.GetSubnets(), p.GetSubnetBits())
 			}
 			fmt.Fprintln(a.Out)
-			return output.Rows(a.Console, r.GetNetworks(), []output.Column[*skep.NetworkAddresses]{
+			return output.PrintTable(a.Console, r.GetNetworks(), []output.Column[*skep.NetworkAddresses]{
 				{Title: "NETWORK", Value: (*skep.NetworkAddresses).GetName},
 				{Title: "SUBNET", Value: func(n *skep.NetworkAddresses) string { return strings.Join(n.GetSubnets(), ", ") }},
 				{Title: "USED", Value: func(n *skep.NetworkAddresses) string {
@@ -218,7 +223,7 @@ func newNetworkRemoveCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, command.NetworkFinder(control), args, func(n *api.Network) error {
+			return command.ForEach(c.Context(), a, command.NetworkFinder(control), args, func(n *api.Network) error {
 				if _, err := control.RemoveNetwork(c.Context(), &api.RemoveNetworkRequest{NetworkId: n.GetId()}); err != nil {
 					return err
 				}

@@ -46,6 +46,7 @@ checked, and 0 if all could.`,
 	}
 }
 
+// PrintNetworkCheck prints the verdict and the details of a network check, or the response as JSON.
 func PrintNetworkCheck(c *output.Console, r *skep.CheckNetworkResponse) error {
 	if c.Format == "json" {
 		return output.Inspect(c, r, nil)
@@ -82,7 +83,7 @@ func printMatrix(c *output.Console, r *skep.CheckNetworkResponse) error {
 		}})
 	}
 	fmt.Fprintln(c.Out)
-	return output.Rows(c, r.Nodes, columns)
+	return output.PrintTable(c, r.Nodes, columns)
 }
 
 func printFaultyLinks(c *output.Console, r *skep.CheckNetworkResponse) error {
@@ -95,7 +96,7 @@ func printFaultyLinks(c *output.Console, r *skep.CheckNetworkResponse) error {
 		names[n.NodeId] = n.Hostname
 	}
 	fmt.Fprintln(c.Out)
-	return output.Rows(c, faulty, []output.Column[*skep.ProbedLink]{
+	return output.PrintTable(c, faulty, []output.Column[*skep.ProbedLink]{
 		{Title: "FROM", Value: func(l *skep.ProbedLink) string { return names[l.FromNodeId] }},
 		{Title: "TO", Value: func(l *skep.ProbedLink) string { return names[l.ToNodeId] }},
 		{Title: "RESULT", Value: func(l *skep.ProbedLink) string { return netfault.Summary(l, r.DataPathPort) }},

@@ -13,6 +13,7 @@ import (
 	"skep/model"
 )
 
+// NewSecretCommand returns "swarmctl secret" and its subcommands.
 func NewSecretCommand(a *command.App) *cobra.Command {
 	name := func(s *api.Secret) string { return s.GetSpec().GetAnnotations().GetName() }
 	driver := func(s *api.Secret) string { return s.GetSpec().GetDriver().GetName() }
@@ -33,7 +34,10 @@ func NewSecretCommand(a *command.App) *cobra.Command {
 			_, err := control.RemoveSecret(ctx, &api.RemoveSecretRequest{SecretId: id})
 			return err
 		},
-		columns: []output.Column[*api.Secret]{{Title: "ID", Value: (*api.Secret).GetId}, {Title: "NAME", Value: name}, {Title: "DRIVER", Value: driver}, {Title: "TEMPLATE", Value: template}},
+		columns: []output.Column[*api.Secret]{
+			{Title: "ID", Value: (*api.Secret).GetId}, {Title: "NAME", Value: name},
+			{Title: "DRIVER", Value: driver}, {Title: "TEMPLATE", Value: template},
+		},
 		created: func(s *api.Secret) *timestamppb.Timestamp { return s.GetMeta().GetCreatedAt() },
 		summarize: func(out *output.Summary, s *api.Secret) {
 			out.Line("ID", s.Id)

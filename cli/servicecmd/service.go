@@ -14,8 +14,9 @@ import (
 	"skep/internal/data/claims"
 )
 
+// NewServiceCommand returns "swarmctl service" and its subcommands.
 func NewServiceCommand(a *command.App) *cobra.Command {
-	c := command.Group("service", "Manage services",
+	c := command.NewGroup("service", "Manage services",
 		newServiceCreateCommand(a), newServiceListCommand(a), newServicePsCommand(a), newServiceInspectCommand(a),
 		newServiceExplainCommand(a), newServiceLogsCommand(a), newServiceUpdateCommand(a),
 		newServiceRollbackCommand(a), newServicePauseCommand(a), newServiceResumeCommand(a),
@@ -55,8 +56,8 @@ func newServiceScaleCommand(a *command.App) *cobra.Command {
 		if waiting.Detach {
 			return nil
 		}
-		return command.Each(c.Context(), a, command.ServiceFinder(control), ids, func(s *api.Service) error {
-			return wait(c.Context(), a, s, waiting)
+		return command.ForEach(c.Context(), a, command.ServiceFinder(control), ids, func(s *api.Service) error {
+			return waitForService(c.Context(), a, s, waiting)
 		})
 	}
 	return c
@@ -108,7 +109,7 @@ func newRemoveServicesCommand(a *command.App, find func(api.ControlClient) comma
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, find(control), args, func(s *api.Service) error {
+			return command.ForEach(c.Context(), a, find(control), args, func(s *api.Service) error {
 				_, err := control.RemoveService(c.Context(), &api.RemoveServiceRequest{ServiceId: s.Id})
 				if err == nil {
 					fmt.Fprintln(a.Out, s.Id)

@@ -67,7 +67,7 @@ These service labels change how it runs:
 		}
 		d.PrintWarnings(c.Context())
 		fmt.Fprintln(a.Out, r.Service.Id)
-		return wait(c.Context(), a, r.Service, waiting)
+		return waitForService(c.Context(), a, r.Service, waiting)
 	}
 	return c
 }

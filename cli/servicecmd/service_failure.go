@@ -33,8 +33,8 @@ func failureDetails(ctx context.Context, a *command.App, failure, serviceID, tas
 	return converge.Details(failure, converge.FailedTask(tasks, taskID, since), taskReader(ctx, a, control))
 }
 
-// DeployDetails is failureDetails for a deploy. The leader has stored them if it has undone the deploy.
-func DeployDetails(ctx context.Context, a *command.App, d *skep.StackDeploy) string {
+// DeployFailureDetails is failureDetails for a deploy. The leader has stored them if it has undone the deploy.
+func DeployFailureDetails(ctx context.Context, a *command.App, d *skep.StackDeploy) string {
 	control, err := a.Conn.Control()
 	if err != nil || d.Text != "" {
 		return d.Text
@@ -63,14 +63,14 @@ func printLogsOfFailure(ctx context.Context, a *command.App, control api.Control
 func taskReader(ctx context.Context, a *command.App, control api.ControlClient) converge.Reader {
 	return converge.Reader{
 		Logs: func(taskID string, lines int, until time.Time) (string, error) {
-			var printed bytes.Buffer
-			captured := &command.App{Console: &output.Console{Out: &printed, Err: &printed}, Conn: a.Conn}
+			var logs bytes.Buffer
+			captured := &command.App{Console: &output.Console{Out: &logs, Err: &logs}, Conn: a.Conn}
 			flags := LogFlags{Tail: TailValue(lines), Until: until, Raw: true}
-			err := Logs(logstream.HideCredentials(ctx), captured, control, &api.LogSelector{TaskIds: []string{taskID}}, flags)
+			err := PrintLogs(logstream.HideCredentials(ctx), captured, control, &api.LogSelector{TaskIds: []string{taskID}}, flags)
 			if err != nil {
 				err = errors.New(a.Conn.ErrorText(err))
 			}
-			return escape.WithoutSequences(printed.String()), err
+			return escape.WithoutSequences(logs.String()), err
 		},
 		CheckOutput: func(taskID string) string {
 			insight, err := a.Conn.Insight()

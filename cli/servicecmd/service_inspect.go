@@ -79,7 +79,7 @@ func summarizeService(s *output.Summary, svc *api.Service) {
 
 // updateStatusText returns the state of an update, and what its message adds to that: "Paused on request".
 func updateStatusText(u *api.UpdateStatus) string {
-	name := output.Title(u.State)
+	name := output.EnumTitle(u.State)
 	lower := strings.ToLower(name)
 	for _, repetition := range []string{lower, "update " + lower, "update in progress", "rollback in progress"} {
 		if rest, ok := strings.CutPrefix(u.Message, repetition); ok {

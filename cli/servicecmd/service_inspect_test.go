@@ -25,9 +25,9 @@ func TestServiceInspect(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	s := &output.Summary{W: output.Table(&out)}
+	s := &output.Summary{Writer: output.NewTabWriter(&out)}
 	summarizeService(s, &api.Service{Spec: d.Spec})
-	if err := s.W.Flush(); err != nil {
+	if err := s.Writer.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(strings.Fields(out.String()), " ")

@@ -36,6 +36,7 @@ func newServiceListCommand(a *command.App) *cobra.Command {
 	return c
 }
 
+// PrintServices lists services. It requests their status only for a table.
 func PrintServices(ctx context.Context, a *command.App, services []*api.Service, options output.ListOptions) error {
 	var statuses map[string]*skep.ServiceConvergence
 	if !options.Quiet && a.Format == "table" {
@@ -52,7 +53,7 @@ func PrintServices(ctx context.Context, a *command.App, services []*api.Service,
 		{Title: "RUNS", Value: func(s *api.Service) string { return options.Truncate(workload(s.GetSpec().GetTask())) }},
 		{Title: "ERROR", Value: func(s *api.Service) string { return statuses[s.Id].GetReason() }},
 	}, Extra: []output.Column[*api.Service]{
-		{Title: "STATE", Value: func(s *api.Service) string { return output.Title(statuses[s.Id].GetState()) }},
+		{Title: "STATE", Value: func(s *api.Service) string { return output.EnumTitle(statuses[s.Id].GetState()) }},
 		{Title: "RESTARTS", Value: func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRestarts(), 10) }},
 		{Title: "IMAGE", Value: func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
 		{Title: "PORTS", Value: func(s *api.Service) string { return strings.Join(ServicePortTexts(s), ",") }},
@@ -93,7 +94,8 @@ func newServicePsCommand(a *command.App) *cobra.Command {
 }
 
 // newPsCommand builds the ps command for services or jobs. which selects the tasks to show.
-func newPsCommand(a *command.App, find func(api.ControlClient) command.Finder[*api.Service], which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
+func newPsCommand(a *command.App, find func(api.ControlClient) command.Finder[*api.Service],
+	which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
 	var all bool
 	var options output.ListOptions
 	c := &cobra.Command{
@@ -104,7 +106,7 @@ func newPsCommand(a *command.App, find func(api.ControlClient) command.Finder[*a
 				return err
 			}
 			var ids []string
-			if err := command.Each(c.Context(), a, find(control), args, func(s *api.Service) error {
+			if err := command.ForEach(c.Context(), a, find(control), args, func(s *api.Service) error {
 				ids = append(ids, s.Id)
 				return nil
 			}); err != nil {
@@ -122,6 +124,7 @@ func newPsCommand(a *command.App, find func(api.ControlClient) command.Finder[*a
 	return c
 }
 
+// ServiceFilters returns the filters of a list of services.
 func ServiceFilters() output.Filters[*api.Service] {
 	mode := func(s *api.Service) string { return strings.ReplaceAll(serviceMode(s), " ", "-") }
 	return output.CommonFilters(command.ServiceName, output.SpecLabels, output.Filters[*api.Service]{

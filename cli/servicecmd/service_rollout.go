@@ -52,7 +52,8 @@ func newServiceResumeCommand(a *command.App) *cobra.Command {
 
 // newRolloutCommand builds a command that calls change for each named service and then waits for all
 // of them.
-func newRolloutCommand(a *command.App, verb, short, example string, change func(context.Context, api.ControlClient, *api.Service) (*api.Service, error)) *cobra.Command {
+func newRolloutCommand(a *command.App, verb, short, example string,
+	change func(context.Context, api.ControlClient, *api.Service) (*api.Service, error)) *cobra.Command {
 	var waiting command.WaitFlags
 	c := &cobra.Command{Use: verb + " SERVICE…", Short: short, Args: command.Arguments(1, -1), Example: example}
 	waiting.Register(c.Flags())
@@ -62,7 +63,7 @@ func newRolloutCommand(a *command.App, verb, short, example string, change func(
 			return err
 		}
 		var changed []*api.Service
-		err = command.Each(c.Context(), a, projectServiceFinder(a.Conn, control), args, func(s *api.Service) error {
+		err = command.ForEach(c.Context(), a, projectServiceFinder(a.Conn, control), args, func(s *api.Service) error {
 			s, err := change(c.Context(), control, s)
 			if err != nil {
 				return err
@@ -73,7 +74,7 @@ func newRolloutCommand(a *command.App, verb, short, example string, change func(
 		})
 		for _, s := range changed {
 			if err == nil {
-				err = wait(c.Context(), a, s, waiting)
+				err = waitForService(c.Context(), a, s, waiting)
 			}
 		}
 		return err
@@ -94,7 +95,7 @@ func newServicePauseCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, command.ServiceFinder(control), args, func(s *api.Service) error {
+			return command.ForEach(c.Context(), a, command.ServiceFinder(control), args, func(s *api.Service) error {
 				if _, err := rollout.Pause(c.Context(), &skep.PauseRolloutRequest{ServiceId: s.Id}); err != nil {
 					return err
 				}

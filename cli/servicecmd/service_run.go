@@ -85,6 +85,7 @@ was lost. Exact output, -i, -t, --entrypoint and --user need swarmd on the task'
 	return c
 }
 
+// SetEntrypoint splits the value of --entrypoint into words as a shell does, and applies them to request.
 func SetEntrypoint(request *skep.CreateHeldJobRequest, line string) error {
 	words, err := shlex.Split(line)
 	switch {

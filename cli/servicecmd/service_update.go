@@ -79,7 +79,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 		}
 		d.PrintWarnings(c.Context())
 		fmt.Fprintln(a.Out, updated.Id)
-		return wait(c.Context(), a, updated, waiting)
+		return waitForService(c.Context(), a, updated, waiting)
 	}
 	return c
 }

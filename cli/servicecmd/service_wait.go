@@ -29,15 +29,15 @@ func newServiceWaitCommand(a *command.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return command.Each(c.Context(), a, command.ServiceFinder(control), args, func(s *api.Service) error {
-			return wait(c.Context(), a, s, waiting)
+		return command.ForEach(c.Context(), a, command.ServiceFinder(control), args, func(s *api.Service) error {
+			return waitForService(c.Context(), a, s, waiting)
 		})
 	}
 	return c
 }
 
-// wait polls a service until it converges, fails or the timeout expires.
-func wait(ctx context.Context, a *command.App, svc *api.Service, flags command.WaitFlags) error {
+// waitForService polls a service until it converges, fails or the timeout expires.
+func waitForService(ctx context.Context, a *command.App, svc *api.Service, flags command.WaitFlags) error {
 	err := awaitService(ctx, a, svc, flags)
 	if status := command.ExitStatus(err); status == command.ExitFailed || status == command.ExitTimeout {
 		return command.Exitf(status, "%s%s", err, liveFilesAdvice(ctx, a, svc.Id, converge.ExpectsRollback(svc)))

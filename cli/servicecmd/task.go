@@ -19,8 +19,9 @@ import (
 	"skep/model"
 )
 
+// NewTaskCommand returns "swarmctl task" and its subcommands.
 func NewTaskCommand(a *command.App) *cobra.Command {
-	return command.Group("task", "Manage tasks",
+	return command.NewGroup("task", "Manage tasks",
 		newTaskListCommand(a), newTaskInspectCommand(a), newTaskExplainCommand(a), newTaskRemoveCommand(a),
 		newTaskLogsCommand(a))
 }
@@ -124,9 +125,9 @@ func PrintTasks(ctx context.Context, a *command.App, control api.ControlClient, 
 		return cmp.Or(names[t.NodeId], t.NodeId)
 	}
 	now := time.Now()
-	desired := func(t *api.Task) string { return output.Title(t.DesiredState) }
+	desired := func(t *api.Task) string { return output.EnumTitle(t.DesiredState) }
 	state := func(t *api.Task) string {
-		return strings.TrimSpace(output.Title(t.GetStatus().GetState()) + " " + output.Age(now, t.GetStatus().GetTimestamp()))
+		return strings.TrimSpace(output.EnumTitle(t.GetStatus().GetState()) + " " + output.Age(now, t.GetStatus().GetTimestamp()))
 	}
 	return output.List(a.Console, options, tasks, output.Listing[*api.Task]{Filters: TaskFilters(names), Labels: taskLabels, Columns: []output.Column[*api.Task]{
 		{Title: "ID", Value: func(t *api.Task) string { return t.Id }},
@@ -148,10 +149,12 @@ func PrintTasks(ctx context.Context, a *command.App, control api.ControlClient, 
 // taskLabels returns the labels of a task's service.
 func taskLabels(t *api.Task) map[string]string { return t.GetServiceAnnotations().GetLabels() }
 
+// TaskFilters returns the filters of a list of tasks. nodeNames has the names of nodes by ID.
 func TaskFilters(nodeNames map[string]string) output.Filters[*api.Task] {
 	return output.CommonFilters(taskName, taskLabels, output.Filters[*api.Task]{
-		"desired-state": output.ByValue(func(t *api.Task) string { return t.DesiredState.String() }, "accepted", "ready", "running", "complete", "shutdown", "remove"),
-		"node":          {Match: func(t *api.Task, v string) bool { return t.NodeId == v || strings.EqualFold(nodeNames[t.NodeId], v) }},
+		"desired-state": output.ByValue(func(t *api.Task) string { return t.DesiredState.String() },
+			"accepted", "ready", "running", "complete", "shutdown", "remove"),
+		"node": {Match: func(t *api.Task, v string) bool { return t.NodeId == v || strings.EqualFold(nodeNames[t.NodeId], v) }},
 		"service": {Match: func(t *api.Task, v string) bool {
 			return t.ServiceId == v || strings.EqualFold(t.GetServiceAnnotations().GetName(), v)
 		}},
@@ -213,8 +216,8 @@ func summarizeTask(s *output.Summary, t *api.Task, now time.Time) {
 	s.Line("Service", cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId))
 	s.Linef("Slot", "%d", t.Slot)
 	s.Line("Node", t.NodeId)
-	s.Line("Desired state", output.Title(t.DesiredState))
-	s.Line("State", output.Title(observed.GetState()))
+	s.Line("Desired state", output.EnumTitle(t.DesiredState))
+	s.Line("State", output.EnumTitle(observed.GetState()))
 	s.Line("Since", output.Age(now, observed.GetTimestamp()))
 	s.Line("Message", observed.GetMessage())
 	s.Line("Error", state.ErrorOf(t))
@@ -241,7 +244,7 @@ func newTaskRemoveCommand(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return command.Each(c.Context(), a, taskFinder(control), args, func(t *api.Task) error {
+			return command.ForEach(c.Context(), a, taskFinder(control), args, func(t *api.Task) error {
 				_, err := control.RemoveTask(c.Context(), &api.RemoveTaskRequest{TaskId: t.Id})
 				if err == nil {
 					fmt.Fprintln(a.Out, t.Id)

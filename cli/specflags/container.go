@@ -19,10 +19,10 @@ func (f *Flags) container() {
 	stringList := func(field func(*api.ContainerSpec) *[]string) listOpener {
 		return inContainer(func(c *api.ContainerSpec) listEditor { return stringEditor(field(c)) })
 	}
-	flag := func(change func(*api.ContainerSpec, bool)) func(*draft, bool) error {
+	flag := func(change func(*api.ContainerSpec, bool)) func(*Draft, bool) error {
 		return onContainer(func(c *api.ContainerSpec, v bool) error { change(c, v); return nil })
 	}
-	number := func(change func(*api.ContainerSpec, int64)) func(*draft, int64) error {
+	number := func(change func(*api.ContainerSpec, int64)) func(*Draft, int64) error {
 		return onContainer(func(c *api.ContainerSpec, v int64) error { change(c, v); return nil })
 	}
 	f.text("hostname", "Container hostname `NAME`", onContainer(func(c *api.ContainerSpec, v string) error { c.Hostname = v; return nil }))
@@ -50,7 +50,7 @@ func (f *Flags) container() {
 		open: inContainer(func(c *api.ContainerSpec) listEditor { return mapEditor{&c.Sysctls} })})
 	f.list(listFlag{name: "ulimit", usage: "a ulimit `NAME=SOFT[:HARD]`", key: "NAME",
 		open: inContainer(func(c *api.ContainerSpec) listEditor {
-			return sliceEditor[*api.ContainerSpec_Ulimit]{items: &c.Ulimits, parse: single(command.ParseUlimit), key: (*api.ContainerSpec_Ulimit).GetName}
+			return sliceEditor[*api.ContainerSpec_Ulimit]{items: &c.Ulimits, parse: single(parseUlimit), key: (*api.ContainerSpec_Ulimit).GetName}
 		})})
 	define(f, f.set.Int64("limit-pids", 0, "Limit the container to `N` processes and threads (0 for no limit)"), "limit-pids", number(func(c *api.ContainerSpec, v int64) { c.PidsLimit = v }))
 	define(f, f.set.Int64("oom-score-adj", 0, "OOM score adjustment `N`, from -1000 to 1000"), "oom-score-adj", number(func(c *api.ContainerSpec, v int64) { c.OomScoreAdj = v }))
@@ -72,7 +72,7 @@ func (f *Flags) container() {
 func (f *Flags) capabilityUpdates() {
 	edit := func(name, usage string, change func(*api.ContainerSpec, []string) error) {
 		values := f.set.StringArray(name, nil, usage)
-		f.late = append(f.late, specFlag{name, func(_ context.Context, d *draft) error { return onContainer(change)(d, *values) }})
+		f.late = append(f.late, specFlag{name, func(_ context.Context, d *Draft) error { return onContainer(change)(d, *values) }})
 	}
 	edit("add-capability", "Add a Linux capability `CAP`", func(c *api.ContainerSpec, v []string) error {
 		return stringEditor(&c.CapabilityAdd).add(v, false)

@@ -20,8 +20,8 @@ import (
 	"skep/model"
 )
 
-// draft is a service spec being edited.
-type draft struct {
+// Draft is a service spec being edited.
+type Draft struct {
 	console  *output.Console
 	control  api.ControlClient
 	Spec     *api.ServiceSpec
@@ -31,8 +31,9 @@ type draft struct {
 	Registries skep.RegistriesClient
 }
 
-func NewDraft(spec *api.ServiceSpec, console *output.Console, control api.ControlClient) *draft {
-	d := &draft{console: console, control: control, Spec: spec}
+// NewDraft returns a draft that edits spec in place. It looks up the objects that flags name through control.
+func NewDraft(spec *api.ServiceSpec, console *output.Console, control api.ControlClient) *Draft {
+	d := &Draft{console: console, control: control, Spec: spec}
 	if spec.Task == nil {
 		spec.Task = &api.TaskSpec{}
 	}
@@ -46,16 +47,16 @@ func NewDraft(spec *api.ServiceSpec, console *output.Console, control api.Contro
 	return d
 }
 
-func (d *draft) clone() *draft {
-	return &draft{console: d.console, control: d.control, Spec: proto.CloneOf(d.Spec), process: proto.CloneOf(d.process)}
+func (d *Draft) clone() *Draft {
+	return &Draft{console: d.console, control: d.control, Spec: proto.CloneOf(d.Spec), process: proto.CloneOf(d.process)}
 }
 
-func (d *draft) warnf(format string, args ...any) {
+func (d *Draft) warnf(format string, args ...any) {
 	d.warnings = append(d.warnings, fmt.Sprintf(format, args...))
 }
 
 // PrintWarnings prints the warnings about the flags and the resulting spec.
-func (d *draft) PrintWarnings(ctx context.Context) {
+func (d *Draft) PrintWarnings(ctx context.Context) {
 	d.console.Warn(d.warnings...)
 	d.console.Warn(model.ServiceWarnings(d.Spec)...)
 	d.console.Warn(state.ScheduleWarnings(d.Spec, time.Now())...)
@@ -64,7 +65,7 @@ func (d *draft) PrintWarnings(ctx context.Context) {
 
 // pack stores the process in the spec, with references that make the manager deliver its
 // secrets and configs.
-func (d *draft) pack() error {
+func (d *Draft) pack() error {
 	if d.process == nil {
 		return nil
 	}
@@ -83,13 +84,13 @@ func (d *draft) pack() error {
 	return nil
 }
 
-func (d *draft) container() *api.ContainerSpec        { return d.Spec.Task.GetContainer() }
-func (d *draft) endpoint() *api.EndpointSpec          { return command.OrNew(&d.Spec.Endpoint) }
-func (d *draft) logDriver() *api.Driver               { return command.OrNew(&d.Spec.Task.LogDriver) }
-func (d *draft) placement() *api.Placement            { return command.OrNew(&d.Spec.Task.Placement) }
-func (d *draft) resources() *api.ResourceRequirements { return command.OrNew(&d.Spec.Task.Resources) }
-func (d *draft) limits() *api.Resources               { return command.OrNew(&d.resources().Limits) }
-func (d *draft) reservations() *api.Resources         { return command.OrNew(&d.resources().Reservations) }
+func (d *Draft) container() *api.ContainerSpec        { return d.Spec.Task.GetContainer() }
+func (d *Draft) endpoint() *api.EndpointSpec          { return command.OrNew(&d.Spec.Endpoint) }
+func (d *Draft) logDriver() *api.Driver               { return command.OrNew(&d.Spec.Task.LogDriver) }
+func (d *Draft) placement() *api.Placement            { return command.OrNew(&d.Spec.Task.Placement) }
+func (d *Draft) resources() *api.ResourceRequirements { return command.OrNew(&d.Spec.Task.Resources) }
+func (d *Draft) limits() *api.Resources               { return command.OrNew(&d.resources().Limits) }
+func (d *Draft) reservations() *api.Resources         { return command.OrNew(&d.resources().Reservations) }
 
 var (
 	errContainerOnly = errors.New("only supported for containers (--image)")
@@ -98,8 +99,8 @@ var (
 )
 
 // onContainer adapts a change that applies to containers only.
-func onContainer[T any](change func(*api.ContainerSpec, T) error) func(*draft, T) error {
-	return func(d *draft, v T) error {
+func onContainer[T any](change func(*api.ContainerSpec, T) error) func(*Draft, T) error {
+	return func(d *Draft, v T) error {
 		if d.container() == nil {
 			return errContainerOnly
 		}
@@ -108,8 +109,8 @@ func onContainer[T any](change func(*api.ContainerSpec, T) error) func(*draft, T
 }
 
 // onProcess adapts a change that applies to native processes only.
-func onProcess[T any](change func(*skep.ProcessSpec, T) error) func(*draft, T) error {
-	return func(d *draft, v T) error {
+func onProcess[T any](change func(*skep.ProcessSpec, T) error) func(*Draft, T) error {
+	return func(d *Draft, v T) error {
 		if d.process == nil {
 			return errProcessOnly
 		}
@@ -118,8 +119,8 @@ func onProcess[T any](change func(*skep.ProcessSpec, T) error) func(*draft, T) e
 }
 
 // onEither applies the change that matches the task's runtime.
-func onEither[T any](process func(*skep.ProcessSpec, T), container func(*api.ContainerSpec, T)) func(*draft, T) error {
-	return func(d *draft, v T) error {
+func onEither[T any](process func(*skep.ProcessSpec, T), container func(*api.ContainerSpec, T)) func(*Draft, T) error {
+	return func(d *Draft, v T) error {
 		switch {
 		case d.process != nil:
 			process(d.process, v)
@@ -132,6 +133,6 @@ func onEither[T any](process func(*skep.ProcessSpec, T), container func(*api.Con
 	}
 }
 
-func (d *draft) setArgs(args []string) error {
+func (d *Draft) setArgs(args []string) error {
 	return onEither(func(p *skep.ProcessSpec, v []string) { p.Args = v }, func(c *api.ContainerSpec, v []string) { c.Args = v })(d, args)
 }

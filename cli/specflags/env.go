@@ -14,13 +14,13 @@ import (
 // environment defines --env-file before --env, so that --env takes precedence.
 func (f *Flags) environment() {
 	f.list(listFlag{name: "env-file", usage: "environment variables from a `FILE` of NAME=VALUE lines", merge: true,
-		open: func(_ context.Context, d *draft) (listEditor, error) { return d.envEditor(d.readEnvFile) }})
+		open: func(_ context.Context, d *Draft) (listEditor, error) { return d.envEditor(d.readEnvFile) }})
 	f.list(listFlag{name: "env", short: "e", usage: "an environment variable `NAME=VALUE`", key: "NAME", expand: opts.ValidateEnv,
-		open: func(_ context.Context, d *draft) (listEditor, error) { return d.envEditor(single(d.parseEnv)) }})
+		open: func(_ context.Context, d *Draft) (listEditor, error) { return d.envEditor(single(d.parseEnv)) }})
 }
 
 // parseEnv takes a variable literally. A bare NAME unsets a variable of the image.
-func (d *draft) parseEnv(v string) (string, error) {
+func (d *Draft) parseEnv(v string) (string, error) {
 	if command.KeyOf(v) == "" {
 		return "", errors.New("a variable has no name: use NAME=VALUE, or --env-rm NAME to remove one")
 	}
@@ -30,8 +30,9 @@ func (d *draft) parseEnv(v string) (string, error) {
 	return v, nil
 }
 
-func (d *draft) envEditor(parse func(string) ([]string, error)) (listEditor, error) {
-	e := sliceEditor[string]{parse: parse, key: command.KeyOf, unique: true, matches: func(have, v string) bool { return command.KeyOf(have) == command.KeyOf(v) }}
+func (d *Draft) envEditor(parse func(string) ([]string, error)) (listEditor, error) {
+	sameKey := func(have, v string) bool { return command.KeyOf(have) == command.KeyOf(v) }
+	e := sliceEditor[string]{parse: parse, key: command.KeyOf, unique: true, matches: sameKey}
 	switch {
 	case d.process != nil:
 		e.items = &d.process.Env
@@ -43,7 +44,7 @@ func (d *draft) envEditor(parse func(string) ([]string, error)) (listEditor, err
 	return e, nil
 }
 
-func (d *draft) readEnvFile(path string) ([]string, error) {
+func (d *Draft) readEnvFile(path string) ([]string, error) {
 	env, warnings, err := userfile.ReadEnv(path, os.LookupEnv)
 	d.warnings = append(d.warnings, warnings...)
 	return env, err

@@ -32,7 +32,7 @@ type fileRef struct {
 // parseFileRef parses NAME[:FILE] or source=NAME[,target=FILE], with optional mode=, uid= and gid=.
 func parseFileRef(v string) (fileRef, error) {
 	var r fileRef
-	fields, err := command.SplitFields(v)
+	fields, err := splitFields(v)
 	if err != nil {
 		return r, err
 	}
@@ -44,7 +44,7 @@ func parseFileRef(v string) (fileRef, error) {
 		r.name, r.target, fields = name, target, fields[1:]
 	}
 	fields = slices.DeleteFunc(fields, func(field string) bool { return field == "uid=" || field == "gid=" }) // the default owner
-	if err := command.ParseOptions(fields, options); err != nil {
+	if err := parseOptions(fields, options); err != nil {
 		return r, err
 	}
 	if r.name == "" {
@@ -61,7 +61,7 @@ func parseFileRef(v string) (fileRef, error) {
 }
 
 // fileResolver returns a parser that also looks up the secret or config.
-func fileResolver[T output.Object](ctx context.Context, d *draft, f command.Finder[T]) func(string) (fileRef, error) {
+func fileResolver[T output.Object](ctx context.Context, d *Draft, f command.Finder[T]) func(string) (fileRef, error) {
 	return func(v string) (fileRef, error) {
 		r, err := parseFileRef(v)
 		if err != nil {
@@ -102,7 +102,7 @@ func containerFile(r fileRef) *api.FileTarget {
 	return &api.FileTarget{Name: r.target, Uid: cmp.Or(r.uid, "0"), Gid: cmp.Or(r.gid, "0"), Mode: cmp.Or(r.mode, containerFileMode)}
 }
 
-func openSecrets(ctx context.Context, d *draft) (listEditor, error) {
+func openSecrets(ctx context.Context, d *Draft) (listEditor, error) {
 	resolve := fileResolver(ctx, d, command.SecretFinder(d.control))
 	switch {
 	case d.process != nil:
@@ -117,7 +117,7 @@ func openSecrets(ctx context.Context, d *draft) (listEditor, error) {
 	}), nil
 }
 
-func openConfigs(ctx context.Context, d *draft) (listEditor, error) {
+func openConfigs(ctx context.Context, d *Draft) (listEditor, error) {
 	resolve := fileResolver(ctx, d, command.ConfigFinder(d.control))
 	switch {
 	case d.process != nil:

@@ -13,6 +13,7 @@ import (
 	"skep/internal/sys/flagname"
 )
 
+// SyntaxHelp describes the values of the flags in a command's help.
 const SyntaxHelp = `Flag values:
 
   PORT     [PUBLISHED:]TARGET[/PROTOCOL][,mode=ingress]             (default: host mode)
@@ -36,9 +37,10 @@ type Flags struct {
 
 type specFlag struct {
 	name  string
-	apply func(context.Context, *draft) error
+	apply func(context.Context, *Draft) error
 }
 
+// New defines the flags on set.
 func New(set *pflag.FlagSet) *Flags {
 	f := &Flags{set: set}
 	f.runtime()
@@ -82,32 +84,32 @@ func (f *Flags) RegisterUpdateOnly() {
 }
 
 // define registers apply to be called with *value if the named flag is set.
-func define[T any](f *Flags, value *T, name string, apply func(*draft, T) error) {
-	f.flags = append(f.flags, specFlag{name, func(_ context.Context, d *draft) error { return apply(d, *value) }})
+func define[T any](f *Flags, value *T, name string, apply func(*Draft, T) error) {
+	f.flags = append(f.flags, specFlag{name, func(_ context.Context, d *Draft) error { return apply(d, *value) }})
 }
 
-func (f *Flags) text(name, usage string, apply func(*draft, string) error) {
+func (f *Flags) text(name, usage string, apply func(*Draft, string) error) {
 	define(f, f.set.String(name, "", usage), name, apply)
 }
 
-func (f *Flags) texts(name, usage string, apply func(*draft, []string) error) {
+func (f *Flags) texts(name, usage string, apply func(*Draft, []string) error) {
 	define(f, f.set.StringArray(name, nil, usage), name, apply)
 }
 
-func (f *Flags) number(name string, value uint64, usage string, apply func(*draft, uint64) error) {
+func (f *Flags) number(name string, value uint64, usage string, apply func(*Draft, uint64) error) {
 	define(f, f.set.Uint64(name, value, usage), name, apply)
 }
 
-func (f *Flags) duration(name string, value time.Duration, usage string, apply func(*draft, *durationpb.Duration) error) {
-	define(f, f.set.Duration(name, value, usage), name, func(d *draft, v time.Duration) error { return apply(d, durationpb.New(v)) })
+func (f *Flags) duration(name string, value time.Duration, usage string, apply func(*Draft, *durationpb.Duration) error) {
+	define(f, f.set.Duration(name, value, usage), name, func(d *Draft, v time.Duration) error { return apply(d, durationpb.New(v)) })
 }
 
-func (f *Flags) flag(name, usage string, apply func(*draft, bool) error) {
+func (f *Flags) flag(name, usage string, apply func(*Draft, bool) error) {
 	define(f, f.set.Bool(name, false, usage), name, apply)
 }
 
 // Apply edits d according to the flags that were set and the arguments after "--".
-func (f *Flags) Apply(ctx context.Context, d *draft, args []string) error {
+func (f *Flags) Apply(ctx context.Context, d *Draft, args []string) error {
 	if f.set.Changed("image") && f.set.Changed("process") {
 		return errors.New("--image cannot be combined with --process")
 	}
@@ -131,7 +133,7 @@ func (f *Flags) Apply(ctx context.Context, d *draft, args []string) error {
 	return d.pack()
 }
 
-func (f *Flags) applyFlags(ctx context.Context, d *draft, flags []specFlag) error {
+func (f *Flags) applyFlags(ctx context.Context, d *Draft, flags []specFlag) error {
 	for _, flag := range flags {
 		if f.set.Changed(flag.name) {
 			if err := flag.apply(ctx, d); err != nil {

@@ -37,7 +37,7 @@ func TestSwitchToImageDropsProcessSecrets(t *testing.T) {
 }
 
 // draftOf returns the draft that service create builds from flags.
-func draftOf(t *testing.T, args ...string) (*draft, error) {
+func draftOf(t *testing.T, args ...string) (*Draft, error) {
 	t.Helper()
 	set := pflag.NewFlagSet("create", pflag.ContinueOnError)
 	flags := New(set)

@@ -13,7 +13,7 @@ import (
 	"skep/model"
 )
 
-func (d *draft) restart() *api.RestartPolicy {
+func (d *Draft) restart() *api.RestartPolicy {
 	if d.Spec.Task.Restart == nil {
 		d.Spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartPolicy_ANY}
 	}
@@ -21,7 +21,7 @@ func (d *draft) restart() *api.RestartPolicy {
 }
 
 func (f *Flags) lifecycle() {
-	f.text("restart-condition", "Restart when `CONDITION` is met: any, on-failure or none (default any)", func(d *draft, v string) error {
+	f.text("restart-condition", "Restart when `CONDITION` is met: any, on-failure or none (default any)", func(d *Draft, v string) error {
 		condition, ok := map[string]api.RestartPolicy_RestartCondition{
 			"any": api.RestartPolicy_ANY, "failure": api.RestartPolicy_ON_FAILURE, "on-failure": api.RestartPolicy_ON_FAILURE, "none": api.RestartPolicy_NONE}[v]
 		if !ok {
@@ -30,11 +30,11 @@ func (f *Flags) lifecycle() {
 		d.restart().Condition = condition
 		return nil
 	})
-	f.duration("restart-delay", 5*time.Second, "`TIME` between restart attempts", func(d *draft, v *durationpb.Duration) error { d.restart().Delay = v; return nil })
-	f.number("restart-max-attempts", 0, "Give up after `N` restarts (0 for no limit)", func(d *draft, v uint64) error { d.restart().MaxAttempts = v; return nil })
-	f.duration("restart-window", 0, "`TIME` window in which restart attempts are counted (0 for no limit)", func(d *draft, v *durationpb.Duration) error { d.restart().Window = v; return nil })
-	f.updateConfig("update", func(d *draft) **api.UpdateConfig { return &d.Spec.Update }, "pause, continue or rollback")
-	f.updateConfig("rollback", func(d *draft) **api.UpdateConfig { return &d.Spec.Rollback }, "pause or continue")
+	f.duration("restart-delay", 5*time.Second, "`TIME` between restart attempts", func(d *Draft, v *durationpb.Duration) error { d.restart().Delay = v; return nil })
+	f.number("restart-max-attempts", 0, "Give up after `N` restarts (0 for no limit)", func(d *Draft, v uint64) error { d.restart().MaxAttempts = v; return nil })
+	f.duration("restart-window", 0, "`TIME` window in which restart attempts are counted (0 for no limit)", func(d *Draft, v *durationpb.Duration) error { d.restart().Window = v; return nil })
+	f.updateConfig("update", func(d *Draft) **api.UpdateConfig { return &d.Spec.Update }, "pause, continue or rollback")
+	f.updateConfig("rollback", func(d *Draft) **api.UpdateConfig { return &d.Spec.Rollback }, "pause or continue")
 	f.text("stop-signal", "`SIGNAL` that stops a task (default SIGTERM)", onEither(
 		func(p *skep.ProcessSpec, v string) { p.StopSignal = v }, func(c *api.ContainerSpec, v string) { c.StopSignal = v }))
 	f.duration("stop-grace-period", 10*time.Second, "`TIME` to wait before force killing a task", onEither(
@@ -43,19 +43,19 @@ func (f *Flags) lifecycle() {
 	f.health()
 }
 
-func (f *Flags) updateConfig(name string, of func(*draft) **api.UpdateConfig, actions string) {
-	block := func(d *draft) *api.UpdateConfig {
+func (f *Flags) updateConfig(name string, of func(*Draft) **api.UpdateConfig, actions string) {
+	block := func(d *Draft) *api.UpdateConfig {
 		if p := of(d); *p == nil {
 			*p = &api.UpdateConfig{Parallelism: 1}
 		}
 		return *of(d)
 	}
-	f.number(name+"-parallelism", 1, "Replace up to `N` tasks at once during "+name+" (0 for all)", func(d *draft, v uint64) error { block(d).Parallelism = v; return nil })
-	f.duration(name+"-delay", 0, "`TIME` to wait between tasks during "+name, func(d *draft, v *durationpb.Duration) error { block(d).Delay = v; return nil })
-	f.duration(name+"-monitor", model.DefaultUpdateMonitor, "`TIME` to monitor each new task for failure during "+name, func(d *draft, v *durationpb.Duration) error { block(d).Monitor = v; return nil })
+	f.number(name+"-parallelism", 1, "Replace up to `N` tasks at once during "+name+" (0 for all)", func(d *Draft, v uint64) error { block(d).Parallelism = v; return nil })
+	f.duration(name+"-delay", 0, "`TIME` to wait between tasks during "+name, func(d *Draft, v *durationpb.Duration) error { block(d).Delay = v; return nil })
+	f.duration(name+"-monitor", model.DefaultUpdateMonitor, "`TIME` to monitor each new task for failure during "+name, func(d *Draft, v *durationpb.Duration) error { block(d).Monitor = v; return nil })
 	define(f, f.set.Float32(name+"-max-failure-ratio", 0, "Failure `RATIO` to tolerate during "+name+", 0 to 1"), name+"-max-failure-ratio",
-		func(d *draft, v float32) error { block(d).MaxFailureRatio = v; return nil })
-	f.text(name+"-on-failure", "`ACTION` when "+name+" fails: "+actions, func(d *draft, v string) error {
+		func(d *Draft, v float32) error { block(d).MaxFailureRatio = v; return nil })
+	f.text(name+"-on-failure", "`ACTION` when "+name+" fails: "+actions, func(d *Draft, v string) error {
 		action, ok := map[string]api.UpdateConfig_FailureAction{"pause": api.UpdateConfig_PAUSE, "continue": api.UpdateConfig_CONTINUE, "rollback": api.UpdateConfig_ROLLBACK}[v]
 		if !ok || name == "rollback" && v == "rollback" {
 			return fmt.Errorf("invalid action %q: choose %s", v, actions)
@@ -63,7 +63,7 @@ func (f *Flags) updateConfig(name string, of func(*draft) **api.UpdateConfig, ac
 		block(d).FailureAction = action
 		return nil
 	})
-	f.text(name+"-order", "`ORDER` of "+name+": stop-first or start-first", func(d *draft, v string) error {
+	f.text(name+"-order", "`ORDER` of "+name+": stop-first or start-first", func(d *Draft, v string) error {
 		order, ok := map[string]api.UpdateConfig_UpdateOrder{"stop-first": api.UpdateConfig_STOP_FIRST, "start-first": api.UpdateConfig_START_FIRST}[v]
 		if !ok {
 			return fmt.Errorf("invalid order %q: choose stop-first or start-first", v)
@@ -108,13 +108,13 @@ func (f *Flags) health() {
 		config(c).StartInterval = v
 		return nil
 	}))
-	f.number("health-retries", 3, "Report unhealthy after `N` consecutive failures", func(d *draft, v uint64) error {
+	f.number("health-retries", 3, "Report unhealthy after `N` consecutive failures", func(d *Draft, v uint64) error {
 		if v > math.MaxInt32 {
 			return fmt.Errorf("%d is too large", v)
 		}
 		return onEither(func(p *skep.ProcessSpec, v uint64) { check(p).Retries = uint32(v) }, func(c *api.ContainerSpec, v uint64) { config(c).Retries = int32(v) })(d, v)
 	})
-	f.flag("no-healthcheck", "Disable health checks, including the image's", func(d *draft, v bool) error {
+	f.flag("no-healthcheck", "Disable health checks, including the image's", func(d *Draft, v bool) error {
 		if !v {
 			return nil
 		}

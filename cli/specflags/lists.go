@@ -31,16 +31,16 @@ type listFlag struct {
 }
 
 // listOpener returns an editor for a list of the draft.
-type listOpener func(context.Context, *draft) (listEditor, error)
+type listOpener func(context.Context, *Draft) (listEditor, error)
 
 // onSpec opens a list that every service has.
-func onSpec(open func(*draft) listEditor) listOpener {
-	return func(_ context.Context, d *draft) (listEditor, error) { return open(d), nil }
+func onSpec(open func(*Draft) listEditor) listOpener {
+	return func(_ context.Context, d *Draft) (listEditor, error) { return open(d), nil }
 }
 
 // inContainer opens a list that only containers have.
 func inContainer(open func(*api.ContainerSpec) listEditor) listOpener {
-	return func(_ context.Context, d *draft) (listEditor, error) {
+	return func(_ context.Context, d *Draft) (listEditor, error) {
 		if d.container() == nil {
 			return nil, errContainerOnly
 		}
@@ -72,7 +72,7 @@ func (l *listFlag) registerUpdate(set *pflag.FlagSet) {
 
 // applyLists applies the list flags in phases, because several flags can share a list. Removals
 // precede additions, so that one command can swap an entry.
-func (f *Flags) applyLists(ctx context.Context, d *draft) error {
+func (f *Flags) applyLists(ctx context.Context, d *Draft) error {
 	before := d.clone()
 	var failed error
 	run := func(flag string, step func() error) {
@@ -101,7 +101,7 @@ func (f *Flags) applyLists(ctx context.Context, d *draft) error {
 	return failed
 }
 
-func (l *listFlag) reset(ctx context.Context, d *draft) error {
+func (l *listFlag) reset(ctx context.Context, d *Draft) error {
 	e, err := l.open(ctx, d)
 	if err != nil || l.merge {
 		return err
@@ -109,7 +109,7 @@ func (l *listFlag) reset(ctx context.Context, d *draft) error {
 	return e.reset(l.values)
 }
 
-func (l *listFlag) add(ctx context.Context, d *draft, values []string, overwrite bool) error {
+func (l *listFlag) add(ctx context.Context, d *Draft, values []string, overwrite bool) error {
 	e, err := l.open(ctx, d)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (l *listFlag) add(ctx context.Context, d *draft, values []string, overwrite
 }
 
 // update applies --NAME-add.
-func (l *listFlag) update(ctx context.Context, d *draft) (err error) {
+func (l *listFlag) update(ctx context.Context, d *Draft) (err error) {
 	values := l.added
 	if l.expand != nil {
 		if values, err = command.ParseAll(values, l.expand); err != nil {
@@ -130,7 +130,7 @@ func (l *listFlag) update(ctx context.Context, d *draft) (err error) {
 
 // remove edits a copy: opening a list allocates its parent message, which would restart the
 // tasks even if nothing was removed.
-func (l *listFlag) remove(ctx context.Context, d *draft, flag string, values []string) error {
+func (l *listFlag) remove(ctx context.Context, d *Draft, flag string, values []string) error {
 	edited := d.clone()
 	e, err := l.open(ctx, edited)
 	if err != nil {
@@ -146,7 +146,7 @@ func (l *listFlag) remove(ctx context.Context, d *draft, flag string, values []s
 	return nil
 }
 
-func (l *listFlag) warnDropped(ctx context.Context, before, after *draft) error {
+func (l *listFlag) warnDropped(ctx context.Context, before, after *Draft) error {
 	if l.merge {
 		return nil
 	}

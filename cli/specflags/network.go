@@ -15,7 +15,7 @@ func (f *Flags) networks() {
 }
 
 // openNetworks edits the attachments. They are stored by ID, which survives the reuse of a name.
-func openNetworks(ctx context.Context, d *draft) (listEditor, error) {
+func openNetworks(ctx context.Context, d *Draft) (listEditor, error) {
 	networks := command.NetworkFinder(d.control)
 	all, err := networks.List(ctx, command.Query{})
 	if err != nil {
@@ -43,7 +43,7 @@ func openNetworks(ctx context.Context, d *draft) (listEditor, error) {
 
 // parseAttachment parses [name=]NETWORK[,alias=NAME][,ip=ADDRESS][,driver-opt=KEY=VALUE].
 func parseAttachment(v string) (*api.NetworkAttachmentConfig, error) {
-	fields, err := command.SplitFields(v)
+	fields, err := splitFields(v)
 	if err != nil {
 		return nil, err
 	}

@@ -62,10 +62,10 @@ func FuzzFlagParsers(f *testing.F) {
 		if n, err := command.ParseCPUs(in); err == nil && n < 0 {
 			t.Errorf("%q became %d billionths of a CPU", in, n)
 		}
-		if u, err := command.ParseUlimit(in); err == nil && u.Name == "" {
+		if u, err := parseUlimit(in); err == nil && u.Name == "" {
 			t.Errorf("%q became a limit without a name", in)
 		}
-		if g, err := command.ParseGeneric(in); err == nil && g.GetDiscreteResourceSpec().GetKind() == "" {
+		if g, err := parseGenericResource(in); err == nil && g.GetDiscreteResourceSpec().GetKind() == "" {
 			t.Errorf("%q became a resource without a kind", in)
 		}
 		if m, err := parseTmpfs(in); err == nil && m.Type != api.Mount_TMPFS {

@@ -13,13 +13,13 @@ import (
 
 func (f *Flags) ports() {
 	open := func(parse func(string) ([]*api.PortConfig, error)) listOpener {
-		return onSpec(func(d *draft) listEditor {
+		return onSpec(func(d *Draft) listEditor {
 			return sliceEditor[*api.PortConfig]{items: &d.endpoint().Ports, parse: parse, key: portKey, matches: portMatches}
 		})
 	}
 	f.list(listFlag{name: "publish", short: "p", usage: "a published `PORT` (see above)", key: "[PUBLISHED:]TARGET", open: open(parsePublish)})
 	f.list(listFlag{name: "ports", usage: "a named host-mode `PORT`: NAME:TARGET[/PROTOCOL][:PUBLISHED]", instead: "publish-add", open: open(parseNamedPort)})
-	f.text("endpoint-mode", "Service discovery `MODE`: vip or dnsrr (default vip)", func(d *draft, v string) (err error) {
+	f.text("endpoint-mode", "Service discovery `MODE`: vip or dnsrr (default vip)", func(d *Draft, v string) (err error) {
 		d.endpoint().Mode, err = command.ParseEnum[api.EndpointSpec_ResolutionMode](v, api.EndpointSpec_ResolutionMode_value)
 		return err
 	})
@@ -60,7 +60,7 @@ func parsePublish(v string) ([]*api.PortConfig, error) {
 		}
 		fields = fields[1:]
 	}
-	if err := command.ParseOptions(fields, options); err != nil {
+	if err := parseOptions(fields, options); err != nil {
 		return nil, err
 	}
 	if s.target == "" {

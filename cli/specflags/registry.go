@@ -10,7 +10,7 @@ import (
 
 // registry defines the flags that involve the image's registry.
 func (f *Flags) registry() {
-	f.flag("with-registry-auth", "Send your 'docker login' credentials for the image's registry to the nodes", func(d *draft, send bool) (err error) {
+	f.flag("with-registry-auth", "Send your 'docker login' credentials for the image's registry to the nodes", func(d *Draft, send bool) (err error) {
 		c := d.container()
 		if c == nil {
 			return errContainerOnly
@@ -31,7 +31,7 @@ func (f *Flags) registry() {
 	})
 	resolve := f.set.Bool("resolve-image", false, "Query the registry to pin the image's digest and supported platforms")
 	skip := f.set.Bool("no-resolve-image", false, "Do not query the registry (the default)")
-	f.flags = append(f.flags, specFlag{"resolve-image", func(ctx context.Context, d *draft) error {
+	f.flags = append(f.flags, specFlag{"resolve-image", func(ctx context.Context, d *Draft) error {
 		switch {
 		case !*resolve:
 			return nil

@@ -15,7 +15,7 @@ import (
 
 // runtime defines the flags that choose what a task runs.
 func (f *Flags) runtime() {
-	f.text("image", "Run a container from `IMAGE`", func(d *draft, image string) error {
+	f.text("image", "Run a container from `IMAGE`", func(d *Draft, image string) error {
 		if d.container() == nil {
 			// Drop the process's references too, or nodes would still receive its secrets.
 			d.process, d.Spec.Task.ResourceReferences = nil, nil
@@ -25,14 +25,14 @@ func (f *Flags) runtime() {
 		return nil
 	})
 	f.registry()
-	f.text("process", "Run the program `CMD` as a native process", func(d *draft, command string) error {
+	f.text("process", "Run the program `CMD` as a native process", func(d *Draft, command string) error {
 		if d.process == nil {
 			d.process = &skep.ProcessSpec{}
 		}
 		d.process.Command = absolute(command)
 		return nil
 	})
-	f.texts("args", "Pass one argument `ARG`; same as the arguments after --", (*draft).setArgs)
+	f.texts("args", "Pass one argument `ARG`; same as the arguments after --", (*Draft).setArgs)
 	f.texts("command", "Override the image's entrypoint, one `WORD` per flag", onContainer(func(c *api.ContainerSpec, v []string) error { c.Command = v; return nil }))
 	f.text("entrypoint", "Override the image's entrypoint with the command line `CMD`", onContainer(func(c *api.ContainerSpec, v string) (err error) {
 		if f.set.Changed("command") {
@@ -65,8 +65,8 @@ func absolute(command string) string {
 // general defines the flags for labels, mode, replicas and logging.
 func (f *Flags) general() {
 	f.list(listFlag{name: "label", short: "l", usage: "a service label `KEY=VALUE`", key: "KEY", lateRemove: "label-rm",
-		open: onSpec(func(d *draft) listEditor { return mapEditor{&d.Spec.Annotations.Labels} })})
-	f.text("mode", "Service `MODE`: replicated, global, replicated-job or global-job (default replicated)", func(d *draft, v string) error {
+		open: onSpec(func(d *Draft) listEditor { return mapEditor{&d.Spec.Annotations.Labels} })})
+	f.text("mode", "Service `MODE`: replicated, global, replicated-job or global-job (default replicated)", func(d *Draft, v string) error {
 		switch v {
 		case "replicated":
 			if d.Spec.GetReplicated() == nil {
@@ -85,7 +85,7 @@ func (f *Flags) general() {
 		}
 		return nil
 	})
-	f.number("replicas", 1, "Run `N` tasks; for a job, the number of completions", func(d *draft, v uint64) error {
+	f.number("replicas", 1, "Run `N` tasks; for a job, the number of completions", func(d *Draft, v uint64) error {
 		switch {
 		case d.Spec.GetReplicated() != nil:
 			d.Spec.GetReplicated().Replicas = v
@@ -100,7 +100,7 @@ func (f *Flags) general() {
 		}
 		return nil
 	})
-	f.number("max-concurrent", 0, "Run at most `N` of a job's tasks at once (0 for all)", func(d *draft, v uint64) error {
+	f.number("max-concurrent", 0, "Run at most `N` of a job's tasks at once (0 for all)", func(d *Draft, v uint64) error {
 		if d.Spec.GetReplicatedJob() == nil {
 			return fmt.Errorf("requires --mode replicated-job")
 		}
@@ -110,7 +110,7 @@ func (f *Flags) general() {
 		d.Spec.GetReplicatedJob().MaxConcurrent = v
 		return nil
 	})
-	f.text("log-driver", "Logging `DRIVER` for containers", func(d *draft, v string) error { d.logDriver().Name = v; return nil })
+	f.text("log-driver", "Logging `DRIVER` for containers", func(d *Draft, v string) error { d.logDriver().Name = v; return nil })
 	f.list(listFlag{name: "log-opt", usage: "a logging driver option `KEY=VALUE`", key: "KEY",
-		open: onSpec(func(d *draft) listEditor { return mapEditor{&d.logDriver().Options} })})
+		open: onSpec(func(d *Draft) listEditor { return mapEditor{&d.logDriver().Options} })})
 }

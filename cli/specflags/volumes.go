@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 )
 
-func openClusterVolumes(_ context.Context, d *draft) (listEditor, error) {
+func openClusterVolumes(_ context.Context, d *Draft) (listEditor, error) {
 	switch {
 	case d.process != nil:
 		return sliceEditor[*skep.VolumeMount]{

@@ -10,8 +10,9 @@ import (
 	"skep/cli/output"
 )
 
+// NewImageCommand returns "swarmctl image" and its subcommands.
 func NewImageCommand(a *command.App) *cobra.Command {
-	return command.Group("image", "Ship images, look for updates, and prune the nodes",
+	return command.NewGroup("image", "Ship images, look for updates, and prune the nodes",
 		newImagePushCommand(a), newImageListCommand(a), newImageOutdatedCommand(a), newImagePruneCommand(a))
 }
 
@@ -83,7 +84,7 @@ func printPrune(c *output.Console, r *skep.PruneImagesResponse, dryRun bool) (er
 	case c.Format == "json":
 		err = output.Inspect(c, r, nil)
 	case len(images) > 0:
-		err = output.Rows(c, images, []output.Column[row]{
+		err = output.PrintTable(c, images, []output.Column[row]{
 			{Title: "NODE", Value: func(i row) string { return i.node }},
 			{Title: "IMAGE", Value: row.GetName},
 			{Title: "SIZE", Value: func(i row) string { return output.BytesText(int64(i.GetSizeBytes())) }},

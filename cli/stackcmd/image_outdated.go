@@ -47,7 +47,7 @@ func printImageUpdates(c *output.Console, r *skep.ListImageUpdatesResponse) (err
 	case len(r.Services) == 0:
 		fmt.Fprintln(c.Err, "No service has an image from a registry.")
 	default:
-		err = output.Rows(c, r.Services, []output.Column[*skep.ImageUpdate]{
+		err = output.PrintTable(c, r.Services, []output.Column[*skep.ImageUpdate]{
 			{Title: "SERVICE", Value: (*skep.ImageUpdate).GetService}, {Title: "IMAGE", Value: shortImageOf}, {Title: "UPDATE", Value: describeImageUpdate},
 		})
 	}

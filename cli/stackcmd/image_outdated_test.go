@@ -33,7 +33,8 @@ func TestImageUpdatesDecideTheExitStatus(t *testing.T) {
 	} {
 		var out strings.Builder
 		c.update.Service, c.update.Image = "git_db", "postgres:15@sha256:a"
-		err := printImageUpdates(command.NewApp(output.Streams{Out: &out, Err: &out}, &command.Connection{}).Console, &skep.ListImageUpdatesResponse{Services: []*skep.ImageUpdate{c.update}})
+		console := &output.Console{Out: &out, Err: &out}
+		err := printImageUpdates(console, &skep.ListImageUpdatesResponse{Services: []*skep.ImageUpdate{c.update}})
 		got := out.String()
 		if command.ExitStatus(err) != c.status || !strings.Contains(got, c.want) || strings.Contains(got, "\x1b") {
 			t.Errorf("%v: got status %d and:\n%s", c.update, command.ExitStatus(err), got)

@@ -73,6 +73,7 @@ func (f *ProjectFlags) applyTo(flags *loadFlags, services []string) {
 	flags.files, flags.envFiles, flags.profiles = f.Files, f.EnvFiles, f.Profiles
 }
 
+// Options returns the options that load the project, or only the given services.
 func (f *ProjectFlags) Options(services ...string) compose.Options {
 	flags := loadFlags{ignoreUnsupported: true, keepHostSettings: true}
 	f.applyTo(&flags, services)
@@ -119,7 +120,7 @@ func ProjectServices(ctx context.Context, a *command.App, f ProjectFlags, keys .
 			}
 		}
 		if s == nil {
-			names := output.Every(all, func(s *api.Service) string { return ServiceKey(stack, command.ServiceName(s)) })
+			names := output.JoinAll(all, func(s *api.Service) string { return ServiceKey(stack, command.ServiceName(s)) })
 			return stack, nil, command.Exitf(command.ExitNotFound, "no service %.80q is deployed in %s, which has %s", key, stack, names)
 		}
 		found = append(found, s)

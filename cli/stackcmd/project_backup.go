@@ -111,7 +111,7 @@ func (w *deployWatch) awaitBackup(ctx context.Context, deployID string, limit ti
 	var awaited uint64
 	var update *skep.UpdateBackup
 	err := datacmd.WithBackups(w.App, func(client skep.DataBackupsClient) error {
-		return datacmd.AwaitPlan(ctx, w.App, client, func(_ context.Context, plan *skep.BackupPlan) (output.Step, error) {
+		return datacmd.AwaitBackupPlan(ctx, w.App, client, func(_ context.Context, plan *skep.BackupPlan) (output.Step, error) {
 			update = coverage.UpdateBackup(plan, deployID)
 			if awaited == 0 {
 				awaited = schedule.LastRun(plan.Schedule).GetNumber()
@@ -122,9 +122,9 @@ func (w *deployWatch) awaitBackup(ctx context.Context, deployID string, limit ti
 			case verdict.Reached(limit, time.Now()):
 				return output.Step{Text: fmt.Sprintf("going on without a backup after %s", coverage.OptionalBackupLimit), Reached: true}, nil
 			case update.GetRun() == awaited:
-				return output.Step{Text: "saving stack " + w.stack + datacmd.WaitingText(plan), Timeout: limit}, nil
+				return output.Step{Text: "saving stack " + w.stack + datacmd.BackupWaitingText(plan), Timeout: limit}, nil
 			}
-			return output.Step{Text: "another backup is running" + datacmd.WaitingText(plan) + "; 'swarmctl backup stop' ends it", Timeout: limit}, nil
+			return output.Step{Text: "another backup is running" + datacmd.BackupWaitingText(plan) + "; 'swarmctl backup stop' ends it", Timeout: limit}, nil
 		})
 	})
 	switch {

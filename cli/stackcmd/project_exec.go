@@ -70,6 +70,7 @@ func commandAfterService(args []string) []string {
 	return args[1:]
 }
 
+// NewExecCommand returns "swarmctl exec", which acts on a Compose project.
 func NewExecCommand(a *command.App) *cobra.Command {
 	var flags commandFlags
 	var index uint32

@@ -14,6 +14,7 @@ import (
 	"skep/internal/state"
 )
 
+// NewProjectLogsCommand returns "swarmctl logs", which acts on a Compose project.
 func NewProjectLogsCommand(a *command.App) *cobra.Command {
 	var project ProjectFlags
 	var tail, until string
@@ -63,7 +64,7 @@ so the lines of different services can be out of order.`,
 		if len(selector.ServiceIds) == 0 {
 			return nil
 		}
-		return servicecmd.Logs(c.Context(), a, control, selector, flags)
+		return servicecmd.PrintLogs(c.Context(), a, control, selector, flags)
 	}
 	return c
 }

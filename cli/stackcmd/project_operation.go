@@ -7,6 +7,7 @@ import (
 	"skep/cli/command"
 )
 
+// NewStopCommand returns "swarmctl stop", which acts on a Compose project.
 func NewStopCommand(a *command.App) *cobra.Command {
 	return withProjectOperation(a, skep.StackDeploy_STOP, &cobra.Command{
 		Use: "stop [SERVICE…]", Short: "Stop the project, or some services",
@@ -14,6 +15,7 @@ func NewStopCommand(a *command.App) *cobra.Command {
 	})
 }
 
+// NewStartCommand returns "swarmctl start", which acts on a Compose project.
 func NewStartCommand(a *command.App) *cobra.Command {
 	return withProjectOperation(a, skep.StackDeploy_START, &cobra.Command{
 		Use: "start [SERVICE…]", Short: "Start what is stopped",
@@ -21,6 +23,7 @@ func NewStartCommand(a *command.App) *cobra.Command {
 	})
 }
 
+// NewRestartCommand returns "swarmctl restart", which acts on a Compose project.
 func NewRestartCommand(a *command.App) *cobra.Command {
 	return withProjectOperation(a, skep.StackDeploy_RESTART, &cobra.Command{
 		Use: "restart [SERVICE…]", Short: "Restart the project, or some services",
@@ -61,6 +64,7 @@ func withProjectOperation(a *command.App, operation skep.StackDeploy_Operation, 
 	return c
 }
 
+// NewRollbackCommand returns "swarmctl rollback", which acts on a Compose project.
 func NewRollbackCommand(a *command.App) *cobra.Command {
 	var project ProjectFlags
 	c := newRollbackOf(a, &project)

@@ -25,6 +25,7 @@ import (
 	"skep/internal/state"
 )
 
+// NewRunCommand returns "swarmctl run", which acts on a Compose project.
 func NewRunCommand(a *command.App) *cobra.Command {
 	var flags commandFlags
 	var up upFlags
@@ -71,7 +72,7 @@ profile is deployed first, with no replicas. The exit status is the task's, or
 	return c
 }
 
-// printingTo returns an app that leaves the standard input and output to a task.
+// printingTo returns an App that leaves the standard input and output to a task.
 func printingTo(a *command.App, w io.Writer) *command.App {
 	streams := output.Streams{In: strings.NewReader(""), Out: w, Err: w}
 	return &command.App{Console: &output.Console{Streams: streams, Format: "table"}, Conn: a.Conn, Poller: a.Poller}

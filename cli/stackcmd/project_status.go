@@ -27,6 +27,7 @@ import (
 	"skep/model"
 )
 
+// NewStatusCommand returns the command that shows a project's state, under the name verb and with the summary short.
 func NewStatusCommand(a *command.App, verb, short string) *cobra.Command {
 	var project ProjectFlags
 	var all, quiet, names bool
@@ -132,7 +133,7 @@ func (s *statusReport) printProject(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return output.Rows(s.Console, s.services, []output.Column[*api.Service]{
+	return output.PrintTable(s.Console, s.services, []output.Column[*api.Service]{
 		{Title: "SERVICE", Value: func(v *api.Service) string { return ServiceKey(s.stack, command.ServiceName(v)) }},
 		{Title: "RUNNING", Value: func(v *api.Service) string { return describe.Replicas(s.statuses[v.Id]) }},
 		{Title: "NODE", Value: func(v *api.Service) string {
@@ -142,9 +143,9 @@ func (s *statusReport) printProject(ctx context.Context) error {
 			}
 			return output.FirstFew(output.SortedKeys(nodes), func(id string) string { return cmp.Or(names[id], id) })
 		}},
-		{Title: "PORTS", Value: func(v *api.Service) string { return output.Every(servicecmd.ServicePortTexts(v), escape.Line) }},
+		{Title: "PORTS", Value: func(v *api.Service) string { return output.JoinAll(servicecmd.ServicePortTexts(v), escape.Line) }},
 		{Title: "SITE", Value: func(v *api.Service) string {
-			return cmp.Or(output.Every(s.sites[command.ServiceName(v)], siteStatus), output.Every(site.Hosts(v.Spec), escape.Line))
+			return cmp.Or(output.JoinAll(s.sites[command.ServiceName(v)], siteStatus), output.JoinAll(site.Hosts(v.Spec), escape.Line))
 		}},
 	})
 }
@@ -167,7 +168,7 @@ func (s *statusReport) printSwarm(ctx context.Context) error {
 	for _, v := range s.services {
 		hosts[claims.StackOf(v)] = append(hosts[claims.StackOf(v)], site.Hosts(v.Spec)...)
 	}
-	err = output.Rows(s.Console, summarizeStacks(s.services, s.statuses), []output.Column[stackRow]{
+	err = output.PrintTable(s.Console, summarizeStacks(s.services, s.statuses), []output.Column[stackRow]{
 		{Title: "STACK", Value: func(r stackRow) string { return cmp.Or(r.Name, "(none)") }},
 		{Title: "STATE", Value: stackRow.stateText},
 		{Title: "SITE", Value: func(r stackRow) string { return output.FirstFew(hosts[r.Name], escape.Line) }},
@@ -177,10 +178,10 @@ func (s *statusReport) printSwarm(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintln(s.Out)
-	return output.Rows(s.Console, nodes, []output.Column[*api.Node]{
+	return output.PrintTable(s.Console, nodes, []output.Column[*api.Node]{
 		{Title: "MACHINE", Value: command.NodeName},
-		{Title: "STATUS", Value: func(n *api.Node) string { return output.Title(n.GetStatus().GetState()) }},
-		{Title: "AVAILABILITY", Value: func(n *api.Node) string { return output.Title(n.GetSpec().GetAvailability()) }},
+		{Title: "STATUS", Value: func(n *api.Node) string { return output.EnumTitle(n.GetStatus().GetState()) }},
+		{Title: "AVAILABILITY", Value: func(n *api.Node) string { return output.EnumTitle(n.GetSpec().GetAvailability()) }},
 		{Title: "MANAGER", Value: clustercmd.ManagerStatus},
 	})
 }
@@ -213,7 +214,7 @@ func (s *statusReport) lastDeploy(ctx context.Context, stack string) string {
 	r := history.Revisions[len(history.Revisions)-1]
 	text := fmt.Sprint("revision ", r.Number)
 	if r.Outcome != skep.StackRevision_SUCCEEDED {
-		text += " (" + output.Title(r.Outcome) + ")"
+		text += " (" + output.EnumTitle(r.Outcome) + ")"
 	} else if r.Rollback {
 		text += " (" + describe.RevisionAction(r) + ")"
 	}

@@ -165,7 +165,7 @@ func contextsFor(servers []string) (names []string) {
 // stillHas asks whether a context still leads to a swarm, and that swarm still has a stack. The stack may have been
 // removed from another machine, or the server may have been set up again.
 func stillHas(ctx context.Context, contextName, swarmID, stack string) (has bool, _ error) {
-	conn := &command.Connection{Flags: command.TargetFlags{Context: contextName}, Command: ctx, Notices: io.Discard, Unattended: true}
+	conn := &command.Connection{Flags: command.TargetFlags{Context: contextName}, DialContext: ctx, Notices: io.Discard, Unattended: true}
 	defer conn.Release()
 	err := conn.Promptly(ctx, func(ctx context.Context) error {
 		node, err := skep.NewLocalClient(conn.GRPC).Status(ctx, &skep.StatusRequest{})

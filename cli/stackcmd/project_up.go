@@ -57,6 +57,7 @@ func (f *upFlags) applyPull() error {
 	return nil
 }
 
+// NewPlanCommand returns "swarmctl plan", which acts on a Compose project.
 func NewPlanCommand(a *command.App) *cobra.Command {
 	var flags upFlags
 	c := &cobra.Command{
@@ -103,6 +104,7 @@ func (d *deployer) plan(ctx context.Context, flags upFlags, services []string) e
 	return d.showPlan(planned)
 }
 
+// NewUpCommand returns "swarmctl up", which acts on a Compose project.
 func NewUpCommand(a *command.App) *cobra.Command {
 	var flags upFlags
 	var running deployFlags

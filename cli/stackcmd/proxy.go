@@ -33,8 +33,9 @@ var (
 	portTaken = regexp.MustCompile(`address already in use|port is already allocated`)
 )
 
+// NewProxyCommand returns "swarmctl proxy" and its subcommands.
 func NewProxyCommand(a *command.App) *cobra.Command {
-	return command.Group("proxy", "Set up the proxy that serves sites over HTTPS", &cobra.Command{
+	return command.NewGroup("proxy", "Set up the proxy that serves sites over HTTPS", &cobra.Command{
 		Use: "init [FOLDER]", Short: "Write the proxy's Compose file, and deploy it", Args: command.Arguments(0, 1),
 		Long: `Write a Compose file for Traefik into FOLDER (default: proxy), and deploy it. It
 serves ports 80 and 443, with certificates from Let's Encrypt, or from the

@@ -15,8 +15,9 @@ import (
 	"skep/internal/health/status"
 )
 
+// NewStackCommand returns "swarmctl stack" and its subcommands.
 func NewStackCommand(a *command.App) *cobra.Command {
-	return command.Group("stack", "Deploy Compose files as stacks, and manage them",
+	return command.NewGroup("stack", "Deploy Compose files as stacks, and manage them",
 		newStackConfigCommand(a),
 		newStackPlanCommand(a), newStackDeployCommand(a), newStackListCommand(a),
 		withProjectName(newStackServiceListCommand(a)), withProjectName(newStackPsCommand(a)),
@@ -49,7 +50,7 @@ func (r stackRow) stateText() string {
 	if r.Stopped {
 		return "Stopped"
 	}
-	return output.Title(skep.ServiceConvergence_State(skep.ServiceConvergence_State_value[r.State]))
+	return output.EnumTitle(skep.ServiceConvergence_State(skep.ServiceConvergence_State_value[r.State]))
 }
 
 func newStackListCommand(a *command.App) *cobra.Command {

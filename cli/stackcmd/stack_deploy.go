@@ -41,7 +41,7 @@ type deployFlags struct {
 func (f deployFlags) options() *skep.DeployOptions {
 	return &skep.DeployOptions{
 		Up: f.up, Backup: f.backup, BackupIsDefault: f.backupIsDefault, DefaultBackup: f.defaultBackup(),
-		Atomic: f.atomic, Detach: f.Detach && !f.atomic, ExemptStopDelays: f.DefaultTimeout(),
+		Atomic: f.atomic, Detach: f.Detach && !f.atomic, ExemptStopDelays: f.HasDefaultTimeout(),
 		Timeout: durationpb.New(max(f.Timeout, 0)), Stable: durationpb.New(f.Stable),
 		MonitorNewServices: f.StableFlag != nil && !f.StableFlag.Changed,
 	}
@@ -232,7 +232,8 @@ func (w *deployWatch) errNotTaken(response *skep.ApplyStackResponse, flags deplo
 	if response.Migration != "" {
 		advice = fmt.Sprintf("To wait longer, run the same deploy again with '%s 1h'.", w.timeoutFlagName())
 	}
-	return command.Exitf(command.ExitTimeout, "timed out after %s waiting for %s; nothing was deployed\n%s", flags.Timeout, escape.Line(response.WaitsFor), advice)
+	return command.Exitf(command.ExitTimeout, "timed out after %s waiting for %s; nothing was deployed\n%s",
+		flags.Timeout, escape.Line(response.WaitsFor), advice)
 }
 
 // timeoutFlagName returns the flag that sets the timeout of the command.

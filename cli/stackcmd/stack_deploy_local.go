@@ -212,13 +212,13 @@ func (r *localRun) Save(ctx context.Context, d *skep.StackDeploy) error {
 		return nil
 	}
 	if d.Phase == skep.StackDeploy_UNDOING {
-		d.Text = servicecmd.DeployDetails(ctx, r.App, d)
+		d.Text = servicecmd.DeployFailureDetails(ctx, r.App, d)
 	}
 	outcome := deploy.RevisionOutcome(d)
 	if d.Revision == 0 || outcome == skep.StackRevision_UNFINISHED {
 		return nil
 	}
-	history, err := stackHistory(r.Conn)
+	history, err := stackHistoryClient(r.Conn)
 	if err == nil {
 		_, err = history.FinishRevision(ctx, &skep.FinishStackRevisionRequest{Stack: d.Stack, Number: d.Revision, Outcome: outcome})
 	}

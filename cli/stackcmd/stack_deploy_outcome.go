@@ -34,7 +34,7 @@ func (w *deployWatch) follow(ctx context.Context, id string, detach bool) error 
 	}
 	w.Warn(d.Warnings...)
 	failure := deploy.Failure(d)
-	details := servicecmd.DeployDetails(ctx, w.App, d) // the undo may remove the tasks
+	details := servicecmd.DeployFailureDetails(ctx, w.App, d) // the undo may remove the tasks
 	undo, err := w.watch(ctx, d.UndoId, concluded)
 	if err != nil {
 		return command.Exitf(command.ExitStatus(err), "%s\n%s", w.causeOf(d, failure.Text, details), w.Conn.ErrorText(w.unfinished(undo, err)))
@@ -155,7 +155,7 @@ func (w *deployWatch) warnOf(ctx context.Context, d *skep.StackDeploy) {
 func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	w.Warn(d.Warnings...)
 	failure := deploy.Failure(d)
-	lines := []string{w.causeOf(d, failure.Text, servicecmd.DeployDetails(ctx, w.App, d))}
+	lines := []string{w.causeOf(d, failure.Text, servicecmd.DeployFailureDetails(ctx, w.App, d))}
 	hasBrokenSite := slices.ContainsFunc(d.CheckedSites, func(st *skep.CheckedSite) bool { return st.Result == skep.CheckedSite_BROKEN })
 	switch {
 	case d.Outcome == skep.StackDeploy_SUPERSEDED:
@@ -171,7 +171,7 @@ func (w *deployWatch) failed(ctx context.Context, d *skep.StackDeploy) error {
 	case d.Outcome == skep.StackDeploy_TIMED_OUT && !d.Options.GetAtomic():
 		lines = append(lines, "The operation continues, see 'swarmctl stack ps "+w.stack+"'.")
 	}
-	lines[0] += servicecmd.LiveFilesOfDeploy(ctx, w.App, d)
+	lines[0] += servicecmd.DeployLiveFilesAdvice(ctx, w.App, d)
 	if d.Options.GetUp() && !d.Options.Atomic && !d.Rollback && statusOf(d) == command.ExitFailed {
 		lines = append(lines, "There is no working revision of "+w.stack+" to return to, so its services stay for you to examine.")
 	}
@@ -301,8 +301,8 @@ func (w *deployWatch) resultOfUndo(ctx context.Context, undo *skep.StackDeploy) 
 	case skep.StackDeploy_SUPERSEDED:
 		return fmt.Sprintf("Stack %s was being rolled back to %s, and %s.", w.stack, target, undo.Cause)
 	}
-	cause := w.causeOf(undo, undo.Cause, servicecmd.DeployDetails(ctx, w.App, undo))
-	return fmt.Sprintf("The rollback to %s failed too: %s%s", target, cause, servicecmd.LiveFilesOfDeploy(ctx, w.App, undo))
+	cause := w.causeOf(undo, undo.Cause, servicecmd.DeployFailureDetails(ctx, w.App, undo))
+	return fmt.Sprintf("The rollback to %s failed too: %s%s", target, cause, servicecmd.DeployLiveFilesAdvice(ctx, w.App, undo))
 }
 
 // resultWithKeptImage describes an undo that has changed nothing, or has failed, because it had to keep a new image.
@@ -312,7 +312,7 @@ func (w *deployWatch) resultWithKeptImage(ctx context.Context, undo *skep.StackD
 		result = "Stack " + w.stack + " was only partly rolled back to " + deployclient.RestoredState(undo.Restores)
 	}
 	if undo.Outcome == skep.StackDeploy_FAILED && deploy.KeptForData(failedService(undo)) {
-		return result + ": " + w.causeOf(undo, undo.Cause, servicecmd.DeployDetails(ctx, w.App, undo)) + servicecmd.LiveFilesOfDeploy(ctx, w.App, undo), true
+		return result + ": " + w.causeOf(undo, undo.Cause, servicecmd.DeployFailureDetails(ctx, w.App, undo)) + servicecmd.DeployLiveFilesAdvice(ctx, w.App, undo), true
 	}
 	changedNothing := undo.Outcome == skep.StackDeploy_SUCCEEDED && len(undo.Changes) == 0
 	if changedNothing && slices.ContainsFunc(undo.Services, deploy.KeptForData) {
@@ -333,5 +333,6 @@ func (w *deployWatch) unfinished(d *skep.StackDeploy, err error) error {
 }
 
 func (w *deployWatch) interrupted(text string) error {
-	return command.Exitf(command.ExitInterrupted, "%s\nTo follow it, run 'swarmctl stack wait %s'. To stop it, run 'swarmctl stack cancel %[2]s'.", text, w.stack)
+	return command.Exitf(command.ExitInterrupted,
+		"%s\nTo follow it, run 'swarmctl stack wait %s'. To stop it, run 'swarmctl stack cancel %[2]s'.", text, w.stack)
 }

@@ -128,7 +128,7 @@ func (w *deployWatch) watch(ctx context.Context, id string, over func(*skep.Stac
 				w.progress = s
 			}
 			w.progress.Delayed = d.PausedAt != nil
-			if d.PausedAt != nil && !w.flags.DefaultTimeout() {
+			if d.PausedAt != nil && !w.flags.HasDefaultTimeout() {
 				w.ownTimeout = true // the command follows another's deploy, and its own timeout must not pause
 			}
 			if !w.ownTimeout || d.Deadline.AsTime().Before(w.began.Add(w.flags.Timeout)) {

@@ -31,7 +31,7 @@ show what other clients have changed since the last one.`,
 			return command.UsageError(c, errors.New("invalid --diff 0: revisions are numbered from 1"))
 		}
 		ctx, name := c.Context(), args[0]
-		history, err := stackHistory(a.Conn)
+		history, err := stackHistoryClient(a.Conn)
 		if err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ show what other clients have changed since the last one.`,
 	return c
 }
 
-func stackHistory(c *command.Connection) (skep.StackHistoryClient, error) {
+func stackHistoryClient(c *command.Connection) (skep.StackHistoryClient, error) {
 	conn, err := c.Dial()
 	if err != nil {
 		return nil, err
@@ -76,12 +76,12 @@ func printHistory(c *output.Console, r *skep.ListStackRevisionsResponse) error {
 	if c.Format == "json" {
 		return output.Inspect(c, r, nil)
 	}
-	err := output.Rows(c, r.Revisions, []output.Column[*skep.StackRevision]{
+	err := output.PrintTable(c, r.Revisions, []output.Column[*skep.StackRevision]{
 		{Title: "REVISION", Value: func(r *skep.StackRevision) string { return strconv.FormatUint(r.Number, 10) }},
 		{Title: "TIME", Value: func(r *skep.StackRevision) string { return r.Time.AsTime().Format(time.RFC3339) }},
 		{Title: "USER", Value: (*skep.StackRevision).GetUser},
 		{Title: "ACTION", Value: describe.RevisionAction},
-		{Title: "OUTCOME", Value: func(r *skep.StackRevision) string { return output.Title(r.Outcome) }},
+		{Title: "OUTCOME", Value: func(r *skep.StackRevision) string { return output.EnumTitle(r.Outcome) }},
 		{Title: "MESSAGE", Value: (*skep.StackRevision).GetMessage},
 	})
 	if err != nil || len(r.Drift) == 0 {

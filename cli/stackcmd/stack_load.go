@@ -186,7 +186,7 @@ The output has the values of environment variables, but not the content of secre
 		if err != nil {
 			return explainInvalid(a, err)
 		}
-		printFileWarnings(a.Console, stack.Warnings, output.Every)
+		printFileWarnings(a.Console, stack.Warnings, output.JoinAll)
 		if err := deployclient.CheckAlone(c.Context(), stack); err != nil {
 			return err
 		}

@@ -48,7 +48,8 @@ func warnOfOlderImages(ctx context.Context, a *command.App, r *plannedRollback) 
 	if len(r.plan.OlderImages) == 0 {
 		return
 	}
-	text := fmt.Sprintf("the older version of %s may refuse the data, if the newer one has migrated it", output.FirstFew(r.plan.OlderImages, strings.Clone))
+	text := fmt.Sprintf("the older version of %s may refuse the data, if the newer one has migrated it",
+		output.FirstFew(r.plan.OlderImages, strings.Clone))
 	if backup, err := lookUpBackup(ctx, a, r.Name, r.Number); err == nil {
 		text += fmt.Sprintf("; to return the data too, to its backup of %s, run '%s'",
 			output.Age(time.Now(), backup.Time), rollbackCommand(r.Name, r.Number, "--with-data"))

@@ -254,7 +254,7 @@ func (r *stackRemoval) removeNetworks(ctx context.Context) error {
 }
 
 func (r *stackRemoval) removeHistory(ctx context.Context) error {
-	history, err := stackHistory(r.Conn)
+	history, err := stackHistoryClient(r.Conn)
 	if err == nil {
 		_, err = history.RemoveRevisions(ctx, &skep.RemoveStackRevisionsRequest{Stack: r.name})
 	}

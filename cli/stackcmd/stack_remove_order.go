@@ -43,7 +43,7 @@ func (r *stackRemoval) dependencies(ctx context.Context, services []*api.Service
 	if r.flags.Detach || len(services) < 2 || !state.IsProject(services[0].Spec) {
 		return graph
 	}
-	history, err := stackHistory(r.Conn)
+	history, err := stackHistoryClient(r.Conn)
 	if err != nil {
 		return graph
 	}

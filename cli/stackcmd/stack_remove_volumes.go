@@ -28,7 +28,7 @@ func (r *stackRemoval) confirmVolumes(ctx context.Context) error {
 	for _, v := range r.volumes {
 		fmt.Fprintln(r.Err, " ", placeOfVolume(v))
 	}
-	return datacmd.ConfirmData(r.App, "Remove the stack, and delete their data?", "removed", r.yes)
+	return datacmd.ConfirmDataChange(r.App, "Remove the stack, and delete their data?", "removed", r.yes)
 }
 
 // deleteVolumes deletes the confirmed volumes. One that has to stay does not keep the others.

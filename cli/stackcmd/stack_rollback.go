@@ -85,7 +85,8 @@ type plannedRollback struct {
 	plan    *skep.StackPlan
 }
 
-func planRollback(ctx context.Context, a *command.App, which *skep.ReadStackRevisionRequest, options deployclient.RollbackOptions) (*plannedRollback, error) {
+func planRollback(ctx context.Context, a *command.App, which *skep.ReadStackRevisionRequest,
+	options deployclient.RollbackOptions) (*plannedRollback, error) {
 	steps := stackClient(a)
 	revision, err := steps.LoadRevision(ctx, which)
 	if err != nil {

@@ -113,7 +113,7 @@ func findExcepted(ctx context.Context, a *command.App, r *plannedRollback, argum
 			}
 		}
 	}
-	return datacmd.FindData(ctx, a, argument)
+	return datacmd.FindDataName(ctx, a, argument)
 }
 
 func printDataRollbackPlan(ctx context.Context, a *command.App, r *plannedRollback, chosen *skep.DataRollbackPlan) error {

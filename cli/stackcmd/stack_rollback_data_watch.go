@@ -110,7 +110,8 @@ func (w *deployWatch) readDataRollback(ctx context.Context, id string) (*skep.Da
 	}
 	b := listed.DataRollback
 	if b.GetId() != id {
-		return nil, nil, command.Exitf(command.ExitNotFound, "the rollback is gone: stack %s was removed or rolled back again, or the swarm was restored", w.stack)
+		return nil, nil, command.Exitf(command.ExitNotFound,
+			"the rollback is gone: stack %s was removed or rolled back again, or the swarm was restored", w.stack)
 	}
 	if len(b.RestoreIds) == 0 {
 		return b, nil, nil

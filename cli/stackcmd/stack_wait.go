@@ -89,7 +89,8 @@ func (w *deployWatch) deploysOf(ctx context.Context, revision uint64) ([]*skep.S
 	deploys, err := w.list(ctx, "")
 	deploys = slices.DeleteFunc(deploys, func(d *skep.StackDeploy) bool { return d.Undoes != "" || revision != 0 && d.Revision != revision })
 	if err == nil && len(deploys) == 0 {
-		err = command.Exitf(command.ExitNotFound, "the leader has no record of such a deploy; see 'swarmctl stack history %s'", escape.Line(w.stack))
+		err = command.Exitf(command.ExitNotFound,
+			"the leader has no record of such a deploy; see 'swarmctl stack history %s'", escape.Line(w.stack))
 	}
 	return deploys, err
 }
@@ -116,7 +117,8 @@ func (w *deployWatch) onlyRunning(deploys []*skep.StackDeploy) (*skep.StackDeplo
 }
 
 func (w *deployWatch) tooLate() error {
-	return command.Exitf(command.ExitNotFound, "the deploy has already ended; 'swarmctl stack wait %s' shows how, and 'swarmctl stack rollback %[1]s' goes back", w.stack)
+	return command.Exitf(command.ExitNotFound,
+		"the deploy has already ended; 'swarmctl stack wait %s' shows how, and 'swarmctl stack rollback %[1]s' goes back", w.stack)
 }
 
 // cancel stops a deploy and waits for its undo.

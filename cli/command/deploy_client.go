@@ -11,14 +11,6 @@ import (
 	"skep/internal/stack/deploy/deployclient"
 )
 
-func (c *Connection) Deploys() (skep.DeploysClient, error) {
-	conn, err := c.Dial()
-	if err != nil {
-		return nil, err
-	}
-	return skep.NewDeploysClient(RetryingConn{conn, c.Notices}), nil
-}
-
 // DeployClient returns a client that can read what the swarm has of a stack. A deploy also needs its Upload and Report.
 func (a *App) DeployClient() *deployclient.Client {
 	return &deployclient.Client{

@@ -6,12 +6,15 @@ import (
 	"strings"
 )
 
-// KeyOf returns the KEY of KEY[=VALUE].
-func KeyOf(pair string) string {
-	key, _, _ := strings.Cut(pair, "=")
-	return key
+// OrNew returns *p, allocating it first if it is nil.
+func OrNew[T any](p **T) *T {
+	if *p == nil {
+		*p = new(T)
+	}
+	return *p
 }
 
+// EditLabels sets the labels in add, and then deletes the keys in remove. It allocates the map if necessary.
 func EditLabels(labels *map[string]string, add map[string]string, remove []string) {
 	for key, value := range add {
 		if *labels == nil {

@@ -4,43 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
 	"skep/cli/output"
-	"skep/model"
 )
-
-// unlimitedWait is for an operation whose time depends on the amount of data.
-const unlimitedWait = 100 * 365 * 24 * time.Hour
 
 // maxStarts limits the requests to start one operation while their outcome stays unknown.
 const maxStarts = 3
-
-// Follow polls an operation that the leader runs, without a limit and through any manager. poll must be safe to
-// repeat, and must use a client from [WithClient].
-func (p Poller) Follow(ctx context.Context, name, see string, poll func(context.Context) (output.Step, error)) error {
-	return p.Await(ctx, Operation{
-		Name: name, See: see, Flags: WaitFlags{Timeout: unlimitedWait},
-		Poll: func(ctx context.Context) (s output.Step, _ error) {
-			attempt := func(ctx context.Context) (err error) {
-				s, err = poll(ctx)
-				return err
-			}
-			err := p.Conn.WithFailover(ctx, func() error { return p.Conn.Promptly(ctx, attempt) })
-			return s, err
-		},
-	})
-}
-
-// MayHaveBeenApplied reports whether a write that has failed may have taken effect nevertheless.
-func MayHaveBeenApplied(err error) bool {
-	_, noEffect := model.RetryAfter(err)
-	return OutcomeUnknown(err) || status.Code(err) == codes.Unavailable && !noEffect
-}
 
 // dataOperation is a move or a restore.
 type dataOperation interface {

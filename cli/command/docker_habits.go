@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -84,22 +83,4 @@ func servesDockerAPI(path string) bool {
 	}
 	defer response.Body.Close()
 	return response.Header.Get("Api-Version") != ""
-}
-
-// intendedCommand suggests what to run instead of a subcommand that c lacks but that people guess.
-// It returns "" for any other name.
-func intendedCommand(c *cobra.Command, name string) string {
-	switch strings.TrimPrefix(c.CommandPath()+" "+name, "swarmctl ") {
-	case "deploy":
-		return "'swarmctl up'"
-	case "init":
-		return "'swarmctl cluster init USER@HOST'"
-	case "upgrade":
-		return "'swarmctl cluster upgrade'"
-	case "dashboard":
-		return "'swarmctl ui open'"
-	case "restore", "backup restore":
-		return "'swarmctl volume restore VOLUME', or for a lost swarm 'swarmctl cluster init USER@HOST --restore FILE'"
-	}
-	return ""
 }

@@ -3,9 +3,6 @@ package output
 import (
 	"strings"
 	"testing"
-	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 )
@@ -23,7 +20,7 @@ func TestTableWithEmptyCells(t *testing.T) {
 		{Id: "a", Spec: &api.ConfigSpec{Annotations: &api.Annotations{Name: "a long name"}}},
 		{Id: "b", Spec: &api.ConfigSpec{Data: []byte("two words")}},
 	}
-	if err := Rows(a, items, columns); err != nil {
+	if err := PrintTable(a, items, columns); err != nil {
 		t.Fatal(err)
 	}
 	want := `ID  NAME         NOTE
@@ -56,34 +53,6 @@ func TestListQuietAndJSON(t *testing.T) {
 		}
 		if out.String() != c.want {
 			t.Errorf("-o %s, quiet %v: got %q, want %q", c.format, c.quiet, out.String(), c.want)
-		}
-	}
-}
-
-func TestAge(t *testing.T) {
-	t.Parallel()
-	now := time.Unix(1_000_000, 0)
-	for _, c := range []struct {
-		ago  time.Duration
-		want string
-	}{
-		{-time.Minute, "just now"}, {0, "just now"}, {time.Second, "1 second ago"}, {59 * time.Second, "59 seconds ago"},
-		{time.Minute, "1 minute ago"}, {90 * time.Minute, "1 hour ago"}, {49 * time.Hour, "2 days ago"},
-	} {
-		if got := Age(now, timestamppb.New(now.Add(-c.ago))); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.ago, got, c.want)
-		}
-	}
-	if got := Age(now, nil); got != "" {
-		t.Errorf("missing timestamp: got %q", got)
-	}
-}
-
-func TestBytesText(t *testing.T) {
-	t.Parallel()
-	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1KiB", 1536: "1.5KiB", 512 << 20: "512MiB", 24 << 30: "24GiB"} {
-		if got := BytesText(n); got != want {
-			t.Errorf("%d: got %q, want %q", n, got, want)
 		}
 	}
 }
