@@ -58,9 +58,7 @@ func (s serviceTranslator) noteAddressFamily(p spec.ServicePortConfig, published
 
 // portModes returns those of a skep.StackService.
 func (s serviceBuilder) portModes() *skep.PortModes {
-	// A stack file has the label if 'stack config --compose' has printed it.
-	isProject := s.options.Compose || s.Deploy.Labels[state.ComposeLabel] == "true"
-	if !isProject || len(s.Ports) == 0 {
+	if !s.options.Compose || len(s.Ports) == 0 {
 		return nil
 	}
 	modes := &skep.PortModes{}
@@ -70,7 +68,7 @@ func (s serviceBuilder) portModes() *skep.PortModes {
 		}
 		entry := state.PortEntryText(p.Published, p.Target, cmp.Or(p.Protocol, "tcp"))
 		modes.Unset = append(modes.Unset, entry)
-		if s.options.Compose && !s.extras.wantsIPv6[entry] {
+		if !s.extras.wantsIPv6[entry] {
 			modes.Ipv4Only = append(modes.Ipv4Only, entry)
 		}
 	}

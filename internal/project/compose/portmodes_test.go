@@ -32,15 +32,6 @@ services:
 	}
 }
 
-func TestPrintedProjectHasPortModesAsAStackFile(t *testing.T) {
-	t.Parallel()
-	const file = `services: {web: {image: a, ports: [{target: 1, published: 1}], deploy: {labels: {skep.stack.compose: "true"}}}}`
-	modes := loadShop(t, t.TempDir(), file, false, Swarm{}).Services[0].PortModes
-	if !slices.Equal(modes.GetUnset(), []string{"1:1/tcp"}) || len(modes.GetIpv4Only()) > 0 {
-		t.Errorf("got %v", modes)
-	}
-}
-
 func TestPortsOnlyForIPv4(t *testing.T) {
 	t.Parallel()
 	const file = `services: {web: {image: a, ports: ["0.0.0.0:1:1", "0.0.0.0:2:2", "[::]:2:2", "3:3", "4", "5-9:5"]}}`

@@ -13,7 +13,6 @@ import (
 	"skep/internal/stack/remark"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
 )
@@ -36,10 +35,6 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 			service.PortModes = nil
 			continue
 		}
-		if service.PortModes == nil { // the ports that it has on its host would move to the routing mesh
-			return model.Errorf(model.Precondition, "this swarmctl is too old to deploy a project with ports, "+
-				"because it does not say which of them have a mode: install the swarmctl of Skep %s", version.Current)
-		}
 		old, _ := s.Services.Named(spec.Annotations.Name)
 		if err := r.supplyModesOf(s, service, old.GetSpec(), reliedOn); err != nil {
 			return lookup.ErrorOf(store.KindService, spec.Annotations.Name, err)
@@ -49,7 +44,10 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 }
 
 func (r *Request) supplyModesOf(s *store.Snapshot, service *skep.StackService, old *api.ServiceSpec, reliedOn map[PortID]*api.PortConfig) error {
-	spec := service.Spec
+	spec, lacksModes := service.Spec, service.PortModes == nil
+	if lacksModes {
+		service.PortModes = keepDeployedModes(old, spec)
+	}
 	if MeshCause(spec) != "" {
 		return nil
 	}
@@ -58,6 +56,9 @@ func (r *Request) supplyModesOf(s *store.Snapshot, service *skep.StackService, o
 		return err
 	}
 	namesIngress := len(state.PortsIn(api.PortConfig_INGRESS, spec)) > 0 && !slices.ContainsFunc(unnamed, isInMesh)
+	if lacksModes {
+		namesIngress = namesIngress && state.NamesIngress(old)
+	}
 	if namesIngress {
 		spec.Annotations.Labels[state.NamesIngressLabel] = "true"
 	}
@@ -127,6 +128,29 @@ func (r *Request) meshPortsInUse(s *store.Snapshot) map[PortID]*api.PortConfig {
 		specs = append(specs, svc.Spec)
 	}
 	return PortsByID(api.PortConfig_INGRESS, specs...)
+}
+
+// keepDeployedModes returns the modes of a project's service that comes from a stack file, as "stack config --compose" prints
+// one. That file does not say which ports had a mode, so a deployed port keeps its own, and a new port counts as having none.
+func keepDeployedModes(old, spec *api.ServiceSpec) *skep.PortModes {
+	modes := &skep.PortModes{}
+	onHost, inMesh := PortsByID(api.PortConfig_HOST, old), PortsByID(api.PortConfig_INGRESS, old)
+	for _, p := range spec.Endpoint.Ports {
+		deployed := onHost[IDOf(p)]
+		mayNameHost := p.PublishMode == api.PortConfig_HOST && !state.HasHostSettings(spec.Task)
+		if mayNameHost || inMesh[IDOf(p)] != nil {
+			continue
+		}
+		if deployed != nil && !state.DefaultPortsOf(old.Task).Has(entryOf(deployed)) {
+			p.PublishMode = api.PortConfig_HOST
+			continue
+		}
+		modes.Unset = append(modes.Unset, entryOf(p))
+		if deployed != nil && state.DefaultPortsOf(old.Task).IsIPv4Only(entryOf(deployed)) {
+			modes.Ipv4Only = append(modes.Ipv4Only, entryOf(p))
+		}
+	}
+	return modes
 }
 
 func isInMesh(p *api.PortConfig) bool { return p.PublishMode == api.PortConfig_INGRESS }

@@ -30,9 +30,6 @@ func withPort(edits ...portEdit) *skep.StackPart {
 	return part
 }
 
-// withoutModes makes the service one of release 0.12.0.
-func withoutModes(s *skep.StackService) { s.PortModes = nil }
-
 func receivePorts(f stacktest.Fixture, part *skep.StackPart) (*apply.Request, error) {
 	r := f.Request([]*skep.StackPart{part})
 	return r, r.SupplyPortModes(f.Store.Read())
@@ -66,6 +63,7 @@ func TestPortModes(t *testing.T) {
 	}
 	ipv4Only := func(s *skep.StackService) { s.PortModes.Ipv4Only = s.PortModes.Unset }
 	stackFile := func(s *skep.StackService) { delete(s.Spec.Annotations.Labels, state.ComposeLabel) }
+	withoutModes := func(s *skep.StackService) { s.PortModes = nil }
 	withoutIPVS := func(s *skep.StackService) {
 		s.Spec.Annotations.Labels[state.SuppliedDNSRRLabel] = "true"
 		s.Spec.Endpoint.Mode, s.Spec.Endpoint.Ports[0].PublishMode = api.EndpointSpec_DNSRR, api.PortConfig_HOST
@@ -87,7 +85,7 @@ func TestPortModes(t *testing.T) {
 		"mode: host":                 {2, nil, []files{{host}}, "HOST"},
 		"beside mode: host":          {2, nil, []files{{secondPort(api.PortConfig_HOST, 90)}}, "HOST HOST 8080:80/tcp"},
 		"beside mode: ingress":       {2, nil, []files{{secondPort(api.PortConfig_INGRESS, 90)}}, "HOST INGRESS named all"},
-		"only IPv4":                  {1, nil, []files{{ipv4Only}, {ipv4Only, newImage}}, "HOST 0.0.0.0:8080:80/tcp"},
+		"only IPv4":                  {1, nil, []files{{ipv4Only}, {withoutModes, newImage}}, "HOST 0.0.0.0:8080:80/tcp"},
 		"a stack file":               {2, nil, []files{{stackFile}}, "INGRESS"},
 		"mode: host is removed":      {2, nil, []files{{host}, {}}, "HOST all"},
 		"replicas are added":         {2, nil, []files{{}, {replicas}}, "loss: port 8080 would be in the routing mesh, because it has several"},
@@ -102,6 +100,10 @@ func TestPortModes(t *testing.T) {
 		"several machines":           {2, files{}, []files{{newImage, newTarget}}, "INGRESS"},
 		"several, and mode: host":    {2, files{}, []files{{host}}, "HOST"},
 		"an old host port":           {1, files{withoutIPVS}, []files{{withoutIPVS, newImage}}, "HOST"},
+		"old client, new port":       {1, nil, []files{{withoutModes}}, "HOST all"},
+		"old client, host port":      {1, nil, []files{{}, {withoutModes, newImage}}, "HOST all"},
+		"old client, mesh port":      {1, files{}, []files{{withoutModes, newImage}}, "INGRESS"},
+		"old client, mode: ingress":  {1, nil, []files{{ingress}, {withoutModes, newImage}}, "INGRESS named"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -160,17 +162,6 @@ func TestPortModesWaitForEveryManager(t *testing.T) {
 	t.Parallel()
 	if got := deployPorts(t, withIngressNetwork(t, 1), withPort()); got != "INGRESS" {
 		t.Errorf("got %q", got)
-	}
-}
-
-func TestSwarmctlThatSendsNoPortModesIsRefused(t *testing.T) {
-	t.Parallel()
-	f := withIngressNetwork(t, 1)
-	if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := receivePorts(f, withPort(withoutModes)); !strings.Contains(fmt.Sprint(err), "this swarmctl is too old") {
-		t.Errorf("got %v", err)
 	}
 }
 

@@ -101,7 +101,7 @@ func (r *Request) Add(part *skep.StackPart) error {
 		kind, annotations = store.KindService, p.Service.GetSpec().GetAnnotations()
 		r.Services = append(r.Services, p.Service)
 		r.byName[annotations.GetName()] = p.Service
-	case *skep.StackPart_UsesHostSettings: // stored with the deploys of release 0.12.0 and earlier
+	case *skep.StackPart_UsesHostSettings: // sent by the swarmctl of 0.12.0, and stored with its deploys
 		r.Parts = append(r.Parts, part)
 		return nil
 	default:
