@@ -112,11 +112,11 @@ func (w *worker) resume() error {
 // removeUnknown removes tasks that the executor has but the storage has lost, which would
 // otherwise run forever. It waits for the removals so that a reassigned task starts from scratch.
 func (w *worker) removeUnknown(ctx context.Context) {
-	keeper, ok := w.executor.(exec.Keeper)
+	persistent, ok := w.executor.(exec.Persistent)
 	if !ok {
 		return
 	}
-	kept, err := keeper.Tasks()
+	kept, err := persistent.Tasks()
 	if err != nil {
 		w.log.Warn("failed to list orphaned tasks", "error", err)
 		return
@@ -130,7 +130,7 @@ func (w *worker) removeUnknown(ctx context.Context) {
 			continue
 		}
 		group.Go(func() {
-			if err := keeper.Remove(ctx, id); err != nil {
+			if err := persistent.Remove(ctx, id); err != nil {
 				w.log.Warn("failed to remove orphaned task", "task.id", id, "error", err)
 			}
 		})

@@ -197,9 +197,9 @@ func (m *Manager) leaderComponents() []component {
 	listeners := &readiness.Watcher{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	markers := &sitecheck.Markers{Store: m.store, Ask: m.services.links.Ask, Mixed: m.Mixed, Log: m.cfg.Log}
 	holds := &sitecheck.Holds{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
-	hostTasks := &hostsettings.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
-	endedTasks := &fencing.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
-	files := &keptfiles.Keeper{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	hostTasks := &hostsettings.Coordinator{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	endedTasks := &fencing.Coordinator{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
+	files := &keptfiles.Coordinator{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	hidden := &keptfiles.Revealer{Store: m.store, Ask: m.services.links.Ask, Log: m.cfg.Log}
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},

@@ -64,7 +64,7 @@ func (m *Manager) newStacks(
 		Backups:      deployserver.Backups{Read: m.readBackups, NewID: newID},
 		Log:          m.cfg.Log,
 	})
-	names := &reservednames.Keeper{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
+	names := &reservednames.Coordinator{Store: m.store, Ask: reports.Ask, Log: m.cfg.Log}
 	return &stackserver.Server{
 		Planner: planner, Leader: deploys, Inspect: inspector.Inspect, Ask: reports.Ask, Names: names,
 		ShipsTags: func() bool { return !m.Mixed() },

@@ -93,7 +93,7 @@ func (l *lockable) run(t *testing.T, cfg manager.Config) {
 		Identity: l.identity, Files: l.files, Rand: func() float64 { return 0.5 },
 		Obtain: func(context.Context) (*ca.Root, *ca.Certificate, error) { return l.issue(root, cert) },
 	})
-	keeper := &locker{
+	lock := &locker{
 		files: l.files, rotate: l.manager.RotateRaftKey, renewed: l.identity.Changed,
 		renew: func() { renewer.Renew(api.NodeRole_MANAGER) },
 		log:   slog.New(slog.DiscardHandler), lockChanged: make(chan struct{}, 1),
@@ -107,8 +107,8 @@ func (l *lockable) run(t *testing.T, cfg manager.Config) {
 		}
 	})
 	parts.Go(func() { _ = renewer.Run(ctx) }) // returns when ctx is done
-	parts.Go(func() { keeper.follow(ctx, l.manager.Store(), l.identity.ClusterID()) })
-	parts.Go(func() { keeper.rotateExposedKeys(ctx) })
+	parts.Go(func() { lock.follow(ctx, l.manager.Store(), l.identity.ClusterID()) })
+	parts.Go(func() { lock.rotateExposedKeys(ctx) })
 	if err := l.manager.AwaitServing(ctx); err != nil {
 		t.Fatal(err)
 	}

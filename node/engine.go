@@ -44,9 +44,9 @@ type pairer struct {
 	readSocket *dockerSocket
 	paused     func() bool
 	wakeup     chan struct{}
-	loopback   *loopback.Server     // nil without Config.Engine
-	overlays   *overlays.Keeper     // likewise
-	network    *firewallnode.Keeper // nil without that and Config.FirewallFile
+	loopback   *loopback.Server       // nil without Config.Engine
+	overlays   *overlays.Maintainer   // likewise
+	network    *firewallnode.Enforcer // nil without that and Config.FirewallFile
 
 	// record is this node's last known pairing record.
 	record atomic.Pointer[pair.Record]
@@ -61,7 +61,7 @@ func (n *node) newPairer(engineID string) *pairer {
 		readSocket: n.readSocket, parts: n.parts,
 	}
 	p.record.Store(&pair.Record{Engine: engineID})
-	p.network = n.newKeeper(p)
+	p.network = n.newEnforcer(p)
 	if n.engine != nil {
 		p.repair = &pairingnode.Repair{Engine: n.engine, Edit: n.dir.editEngineRepair, Log: n.cfg.Log}
 	}
@@ -74,7 +74,7 @@ func (p *pairer) start(ctx context.Context) {
 	if p.engine != nil {
 		p.loopback = &loopback.Server{Tasks: p.parts.loopback.Tasks, Watch: p.parts.loopback.Watch, Notify: p.wake}
 		running.Go(func() { p.loopback.Run(ctx) })
-		p.overlays = overlays.NewKeeper(p.engine, p.engineID, p.cfg.AssumeIPVS, p.cfg.Log)
+		p.overlays = overlays.NewMaintainer(p.engine, p.engineID, p.cfg.AssumeIPVS, p.cfg.Log)
 		running.Go(func() { p.overlays.Run(ctx) })
 	}
 	running.Go(func() { p.maintain(ctx) })

@@ -23,7 +23,7 @@ import (
 // engineParts holds the components that act on the paired engine and share its state.
 type engineParts struct {
 	tasks     *taskcontainer.Finder
-	folders   *hostfolders.Keeper
+	folders   *hostfolders.Tracker
 	images    *imagehistory.Recorder
 	disk      *diskspacenode.Disk
 	tags      *keepertags.Tagger
@@ -37,7 +37,7 @@ type engineParts struct {
 
 func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles.Dir, log *slog.Logger) *engineParts {
 	listings, kills := new(localengine.Cache), new(taskcontainer.MemoryKills)
-	folders := &hostfolders.Keeper{EditMountPoints: dir.editMountPoints, EditTemporary: dir.editTemporaryFolders, Log: log}
+	folders := &hostfolders.Tracker{EditMountPoints: dir.editMountPoints, EditTemporary: dir.editTemporaryFolders, Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, EditUses: dir.editImageUses, Log: log}
 	compose := &composehistory.Recorder{
 		Engine: engine, EditFolders: dir.editComposeFolders, EditSmallVolumes: dir.editSmallComposeVolumes,
@@ -69,7 +69,7 @@ type responderDisk struct {
 	*keepertags.Tagger
 	*inventorynode.Reporter
 	*mountfactsnode.Inspector
-	*hostfolders.Keeper
+	*hostfolders.Tracker
 	*anonymousnode.Carrier
 }
 
@@ -117,7 +117,7 @@ func (d *stateDir) editComposePredecessors(edit func(*[]composehistory.Predecess
 	return d.edit(func(s *state) bool { return edit(&s.ComposePredecessors) })
 }
 
-// editMountPoints implements hostfolders.Keeper.EditMountPoints.
+// editMountPoints implements hostfolders.Tracker.EditMountPoints.
 func (d *stateDir) editMountPoints(edit func(hostfolders.MountPoints) bool) error {
 	return d.edit(func(s *state) bool {
 		if s.MountPoints == nil {
@@ -127,7 +127,7 @@ func (d *stateDir) editMountPoints(edit func(hostfolders.MountPoints) bool) erro
 	})
 }
 
-// editTemporaryFolders implements hostfolders.Keeper.EditTemporary.
+// editTemporaryFolders implements hostfolders.Tracker.EditTemporary.
 func (d *stateDir) editTemporaryFolders(edit func(*[]string) bool) error {
 	return d.edit(func(s *state) bool { return edit(&s.TemporaryFolders) })
 }

@@ -11,16 +11,16 @@ import (
 	"skep/internal/network/firewall/firewallnode"
 )
 
-// newKeeper returns what looks after the machine's network, or nil if this node has neither an engine nor a table.
-func (n *node) newKeeper(p *pairer) *firewallnode.Keeper {
+// newEnforcer returns what looks after the machine's network, or nil if this node has neither an engine nor a table.
+func (n *node) newEnforcer(p *pairer) *firewallnode.Enforcer {
 	if n.engine == nil && n.firewall == nil {
 		return nil
 	}
-	k := &firewallnode.Keeper{Node: linkedNode{p}, Table: n.firewall, Tunnel: n.wireguard, Log: n.cfg.Log}
+	enforcer := &firewallnode.Enforcer{Node: linkedNode{p}, Table: n.firewall, Tunnel: n.wireguard, Log: n.cfg.Log}
 	if n.engine != nil {
-		k.Engine = &firewallnode.Reader{Engine: n.engine}
+		enforcer.Engine = &firewallnode.Reader{Engine: n.engine}
 	}
-	return k
+	return enforcer
 }
 
 // Connect implements firewallnode.Node.

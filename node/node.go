@@ -58,10 +58,10 @@ type node struct {
 	engine      *localengine.Engine // nil without Config.Engine
 	firewall    *firewallnode.Table // nil without Config.FirewallFile
 	wireguard   *encryptionnode.Tunnel
-	relay       *ipv6relay.Keeper // nil unless keepRelay has started one
-	dockerAPI   *dockerSocket     // nil without Config.DockerAPI
-	readSocket  *dockerSocket     // nil if it is not served
-	userAPI     *userAPI          // nil without Config.ListenUserAPI
+	relay       *ipv6relay.Supervisor // nil unless keepRelay has started one
+	dockerAPI   *dockerSocket         // nil without Config.DockerAPI
+	readSocket  *dockerSocket         // nil if it is not served
+	userAPI     *userAPI              // nil without Config.ListenUserAPI
 	// dashboardURL is empty without Config.ListenUI.
 	dashboardURL string
 	// advertisedInterface is empty unless Config.Advertise named an interface.
@@ -75,14 +75,14 @@ type node struct {
 	// These exist once the node is a member.
 	identity *ca.Identity
 	conn     *connector
-	certs    *certKeeper
+	certs    *certRenewer
 	pairing  *pairer
 	agent    *agent.Agent
 	tunnels  *nodelinknode.Responder
 	backups  *backupnode.Worker
-	parts    *engineParts              // nil without Config.Engine
-	guard    *fencingnode.Guard        // likewise
-	names    *reservednamesnode.Holder // likewise
+	parts    *engineParts                // nil without Config.Engine
+	guard    *fencingnode.Guard          // likewise
+	names    *reservednamesnode.Reserver // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]
@@ -226,7 +226,7 @@ func (n *node) run(ctx context.Context) (err error) {
 		cfg: &n.cfg, machine: n.machine, dir: n.dir, socket: n.socket, role: n.role,
 		identity: n.identity, managers: n.managers, unknownRoot: make(chan struct{}, 1),
 	}
-	n.certs, n.pairing = newCertKeeper(n.conn, n.files), n.newPairer(known.EngineID)
+	n.certs, n.pairing = newCertRenewer(n.conn, n.files), n.newPairer(known.EngineID)
 	if err := n.registerMetrics(); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}

@@ -14,7 +14,7 @@ func (n *node) keepRelay(ctx context.Context) (stop func()) {
 	if n.engine == nil || n.cfg.FirewallFile == "" || os.Geteuid() != 0 {
 		return func() {}
 	}
-	n.relay = &ipv6relay.Keeper{File: n.cfg.FirewallFile + ".relay", Socket: n.engine.Socket(), Log: n.cfg.Log}
+	n.relay = &ipv6relay.Supervisor{File: n.cfg.FirewallFile + ".relay", Socket: n.engine.Socket(), Log: n.cfg.Log}
 	n.relay.Start(ctx)
 	return n.relay.Stop
 }

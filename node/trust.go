@@ -20,8 +20,8 @@ import (
 // rootLookupInterval is the minimum time between two lookups of a new root CA.
 const rootLookupInterval = 5 * time.Second
 
-// certKeeper renews a member's certificate and follows root rotations.
-type certKeeper struct {
+// certRenewer renews a member's certificate and follows root rotations.
+type certRenewer struct {
 	cfg      *Config
 	dir      *stateDir
 	files    *ca.Files
@@ -31,8 +31,8 @@ type certKeeper struct {
 	renewer  *ca.Renewer
 }
 
-func newCertKeeper(conn *connector, files *ca.Files) *certKeeper {
-	k := &certKeeper{cfg: conn.cfg, dir: conn.dir, files: files, identity: conn.identity, role: conn.role, conn: conn}
+func newCertRenewer(conn *connector, files *ca.Files) *certRenewer {
+	k := &certRenewer{cfg: conn.cfg, dir: conn.dir, files: files, identity: conn.identity, role: conn.role, conn: conn}
 	k.renewer = ca.NewRenewer(ca.RenewerConfig{
 		Identity: k.identity, Files: files, Rand: rand.Float64, Log: k.cfg.Log, Obtain: k.obtainCertificate,
 	})
@@ -44,45 +44,45 @@ func newCertKeeper(conn *connector, files *ca.Files) *certKeeper {
 // key instead. A manager that reaches no peer issues itself a short-lived certificate
 // from its own log, which lets a swarm restart after all its managers' certificates
 // have expired.
-func (k *certKeeper) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
-	if k.expired() == nil {
-		return k.renew(ctx)
+func (r *certRenewer) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+	if r.expired() == nil {
+		return r.renew(ctx)
 	}
-	if root, cert, err := k.files.Load(k.cfg.Now()); err == nil && cert.Valid(k.cfg.Now()) == nil {
+	if root, cert, err := r.files.Load(r.cfg.Now()); err == nil && cert.Valid(r.cfg.Now()) == nil {
 		// The clock has been corrected, and the certificate on disk is valid again.
 		// Self-issued certificates are never saved.
-		k.identity.Replace(root, cert)
-		return k.renew(ctx)
+		r.identity.Replace(root, cert)
+		return r.renew(ctx)
 	}
 	select {
-	case <-k.role.started: // a manager must know its own address first
+	case <-r.role.started: // a manager must know its own address first
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	m := k.role.manager.Load()
-	root, cert, err := k.recoverCertificate(ctx)
+	m := r.role.manager.Load()
+	root, cert, err := r.recoverCertificate(ctx)
 	if err == nil || m == nil || model.KindOf(err) == model.Denied {
 		return root, cert, err
 	}
-	root, cert, selfErr := k.selfIssue(ctx, m)
+	root, cert, selfErr := r.selfIssue(ctx, m)
 	if selfErr != nil {
 		return nil, nil, errors.Join(err, selfErr)
 	}
-	k.cfg.Log.WarnContext(ctx, "certificate is not valid and no other manager renewed it; using a self-issued certificate for one hour",
+	r.cfg.Log.WarnContext(ctx, "certificate is not valid and no other manager renewed it; using a self-issued certificate for one hour",
 		slog.String("node.id", cert.NodeID), slog.Any("error", err))
-	k.identity.Replace(root, cert)
-	return k.renew(ctx)
+	r.identity.Replace(root, cert)
+	return r.renew(ctx)
 }
 
 // selfIssue returns a certificate from m's own log. That log may end before a rotation that the
 // node has seen complete, so its root is not taken for granted.
-func (k *certKeeper) selfIssue(ctx context.Context, m *manager.Manager) (*ca.Root, *ca.Certificate, error) {
+func (r *certRenewer) selfIssue(ctx context.Context, m *manager.Manager) (*ca.Root, *ca.Certificate, error) {
 	root, cert, err := m.SelfIssue(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, rejected := k.identity.Trusting(root); rejected != nil {
-		root = k.identity.Root()
+	if _, rejected := r.identity.Trusting(root); rejected != nil {
+		root = r.identity.Root()
 		cert, err = cert.Under(root)
 	}
 	return root, cert, err
@@ -92,78 +92,78 @@ func (k *certKeeper) selfIssue(ctx context.Context, m *manager.Manager) (*ca.Roo
 // peer, which only accepts the request if their clocks roughly agree. Otherwise a
 // leader with a slow clock would issue itself a certificate that its peers consider
 // expired.
-func (k *certKeeper) renew(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
-	key, err := k.files.NextKey()
+func (r *certRenewer) renew(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+	key, err := r.files.NextKey()
 	if err != nil {
 		return nil, nil, err // do not request a certificate for a key that cannot be saved
 	}
-	j := k.conn.joiner()
-	if addr := k.role.addr.Load(); addr != nil && k.role.manager.Load() != nil {
-		if others := k.conn.otherPeers(*addr); len(others) > 0 {
+	j := r.conn.joiner()
+	if addr := r.role.addr.Load(); addr != nil && r.role.manager.Load() != nil {
+		if others := r.conn.otherPeers(*addr); len(others) > 0 {
 			j.Managers = client.NewManagers(others...)
 		}
 	}
-	return j.Renew(ctx, k.identity, key)
+	return j.Renew(ctx, r.identity, key)
 }
 
 // expired returns an error if the certificate has expired or is not yet valid.
-func (k *certKeeper) expired() error { return k.identity.Certificate().Valid(k.cfg.Now()) }
+func (r *certRenewer) expired() error { return r.identity.Certificate().Valid(r.cfg.Now()) }
 
 // recoverCertificate asks the other managers to replace an invalid certificate.
-func (k *certKeeper) recoverCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+func (r *certRenewer) recoverCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	own := ""
-	if addr := k.role.addr.Load(); addr != nil {
+	if addr := r.role.addr.Load(); addr != nil {
 		own = *addr
 	}
-	others := k.conn.otherManagers(own)()
+	others := r.conn.otherManagers(own)()
 	if len(others) == 0 {
-		return nil, nil, model.Errorf(model.Unavailable, "%w; there is no other manager to ask for a new one", k.expired())
+		return nil, nil, model.Errorf(model.Unavailable, "%w; there is no other manager to ask for a new one", r.expired())
 	}
-	j := k.conn.joiner()
+	j := r.conn.joiner()
 	j.Managers = client.NewManagers(others...)
-	root, cert, err := j.Recover(ctx, k.identity, k.identity.Certificate().Key())
+	root, cert, err := j.Recover(ctx, r.identity, r.identity.Certificate().Key())
 	if model.KindOf(err) == model.Denied {
 		// The managers may have issued a newer certificate that this node never saved.
-		if asked, ok := k.files.PendingKey(); ok {
-			if root, cert, retryErr := j.Recover(ctx, k.identity, asked); retryErr == nil {
+		if asked, ok := r.files.PendingKey(); ok {
+			if root, cert, retryErr := j.Recover(ctx, r.identity, asked); retryErr == nil {
 				return root, cert, nil
 			}
 		}
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, k.expired()) // err comes first so that it determines the kind
+		return nil, nil, errors.Join(err, r.expired()) // err comes first so that it determines the kind
 	}
 	return root, cert, nil
 }
 
 // trust adopts a root bundle sent by a manager, if it belongs to this swarm.
-func (k *certKeeper) trust(bundle []byte) {
-	changed, err := k.identity.Trust(k.files, bundle)
+func (r *certRenewer) trust(bundle []byte) {
+	changed, err := r.identity.Trust(r.files, bundle)
 	switch {
 	case diskFull(err):
-		k.cfg.Log.Error("cannot save the new root certificate: the disk of the state directory is full; free some space", slog.String("dir", k.dir.path), slog.Any("error", err))
+		r.cfg.Log.Error("cannot save the new root certificate: the disk of the state directory is full; free some space", slog.String("dir", r.dir.path), slog.Any("error", err))
 	case err != nil:
-		k.cfg.Log.Warn("rejected the root certificate sent by a manager", slog.Any("error", err))
+		r.cfg.Log.Warn("rejected the root certificate sent by a manager", slog.Any("error", err))
 	case changed:
-		k.cfg.Log.Info("adopted the swarm's new root certificate", slog.String("digest", ca.HashOf(bundle)))
+		r.cfg.Log.Info("adopted the swarm's new root certificate", slog.String("digest", ca.HashOf(bundle)))
 	}
 }
 
 // followRoot looks up the current root whenever a manager presents a certificate from
 // an unknown one. That happens if the node was offline during a root rotation.
-func (k *certKeeper) followRoot(ctx context.Context) {
+func (r *certRenewer) followRoot(ctx context.Context) {
 	for {
 		select {
-		case <-k.conn.unknownRoot:
+		case <-r.conn.unknownRoot:
 		case <-ctx.Done():
 			return
 		}
-		next, err := k.conn.joiner().FollowRoot(ctx, k.identity)
+		next, err := r.conn.joiner().FollowRoot(ctx, r.identity)
 		switch {
 		case err == nil:
-			k.trust(next.Root().PEM())
+			r.trust(next.Root().PEM())
 		case ctx.Err() == nil:
-			k.cfg.Log.WarnContext(ctx, "a manager's certificate is signed by an unknown root, and no verifiable new root was found", slog.Any("error", err))
+			r.cfg.Log.WarnContext(ctx, "a manager's certificate is signed by an unknown root, and no verifiable new root was found", slog.Any("error", err))
 		}
 		timer := time.NewTimer(rootLookupInterval)
 		select {

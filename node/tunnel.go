@@ -44,7 +44,7 @@ func (n *node) newResponder() *nodelinknode.Responder {
 		readImage = n.engine.ReadImage
 		handOver = keptfilesnode.New(n.engine).HandOver
 		reveal = keptfilesnode.NewRevealer(n.engine.Docker).Reveal
-		n.names = reservednamesnode.NewHolder(n.engine.Docker, n.cfg.Log)
+		n.names = reservednamesnode.NewReserver(n.engine.Docker, n.cfg.Log)
 		reserveNames = n.names.Serve
 		n.guard = fencingnode.New(n.engine, n.cfg.Log)
 		guard = n.guard.Serve

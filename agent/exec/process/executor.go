@@ -55,8 +55,8 @@ type Executor struct {
 }
 
 var (
-	_ exec.Executor = (*Executor)(nil)
-	_ exec.Keeper   = (*Executor)(nil)
+	_ exec.Executor   = (*Executor)(nil)
+	_ exec.Persistent = (*Executor)(nil)
 )
 
 // New returns an Executor. Tasks already running in config.Dir are adopted by their controllers.
@@ -146,7 +146,7 @@ func (e *Executor) Controller(task *api.Task, deps exec.Dependencies) (exec.Cont
 	return &controller{executor: e, task: task, spec: spec, deps: deps, dir: e.directory(task.GetId())}, nil
 }
 
-// Tasks implements exec.Keeper.
+// Tasks implements exec.Persistent.
 func (e *Executor) Tasks() ([]string, error) {
 	entries, err := os.ReadDir(e.config.Dir)
 	if err != nil {
@@ -161,7 +161,7 @@ func (e *Executor) Tasks() ([]string, error) {
 	return tasks, nil
 }
 
-// Remove implements exec.Keeper.
+// Remove implements exec.Persistent.
 func (e *Executor) Remove(ctx context.Context, task string) error {
 	if !validID(task) {
 		return fmt.Errorf("remove task %q: no such task", task)

@@ -16,5 +16,5 @@
 // The same requests carry the orders of package directstop. See direct.go.
 //
 // orders.go derives the orders for swarmd from the store, and record.go the changes to the store from its reply. The
-// [Keeper] repeats both, so a new leader continues. fencingnode.Guard is the node's side.
+// [Coordinator] repeats both, so a new leader continues. fencingnode.Guard is the node's side.
 package fencing

@@ -26,9 +26,9 @@ const (
 	restingWait, activeWait = 30 * time.Second, 5 * time.Second
 )
 
-// machine does the Keeper's work on one engine.
+// machine does the Coordinator's work on one engine.
 type machine struct {
-	*Keeper
+	*Coordinator
 	id   string
 	wake <-chan struct{}
 

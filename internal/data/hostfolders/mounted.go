@@ -17,10 +17,10 @@ import (
 
 // RequireMounted returns an error of the kind Unavailable if a recorded disk with files of a folder is not mounted.
 // It does not access the folder, so it never hangs. If it cannot read the records, it returns nil.
-func (k *Keeper) RequireMounted(ctx context.Context, folder string) error {
-	machine, err := k.readDisks()
+func (t *Tracker) RequireMounted(ctx context.Context, folder string) error {
+	machine, err := t.readDisks()
 	if err != nil {
-		k.Log.WarnContext(ctx, "using a folder without knowing whether its disk is mounted", slog.String("folder", folder), slog.Any("error", err))
+		t.Log.WarnContext(ctx, "using a folder without knowing whether its disk is mounted", slog.String("folder", folder), slog.Any("error", err))
 		return nil
 	}
 	missing := machine.recorded.unmounted(machine.table, filepath.Clean(folder))

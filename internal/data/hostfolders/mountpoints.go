@@ -19,8 +19,8 @@ const maxMountPoints = 1000
 // because nothing else shows after a reboot that a folder belongs on a disk that has yet to be mounted.
 type MountPoints map[string]string
 
-// Keeper examines and creates the machine's folders, and remembers their mount points. All exported fields are required.
-type Keeper struct {
+// Tracker examines and creates the machine's folders, and remembers their mount points. All exported fields are required.
+type Tracker struct {
 	// EditMountPoints calls edit with the stored record, which is not nil, and saves it if edit returns true.
 	EditMountPoints func(edit func(MountPoints) bool) error
 	// EditTemporary does the same with the temporary folders that deploys have created, oldest first.
@@ -32,15 +32,15 @@ type Keeper struct {
 
 // CheckFolders returns the folders whose disk is not mounted, and records the mount points of the others. It also
 // restores the temporary folders, and returns the missing files.
-func (k *Keeper) CheckFolders(ctx context.Context, request *skep.NodeCheckFolders) (*skep.NodeFolders, error) {
-	k.restoreTemporary(ctx, request.GetTemporaryFolders())
-	resolved := k.Resolve(ctx, request.GetFolders())
+func (t *Tracker) CheckFolders(ctx context.Context, request *skep.NodeCheckFolders) (*skep.NodeFolders, error) {
+	t.restoreTemporary(ctx, request.GetTemporaryFolders())
+	resolved := t.Resolve(ctx, request.GetFolders())
 	table, err := mounttable.Read()
 	if err != nil {
 		return nil, fmt.Errorf("its swarmd failed to read the table of mounts: %w", err)
 	}
 	reply := &skep.NodeFolders{MissingFiles: missingFiles(ctx, request.GetFiles())}
-	err = k.EditMountPoints(func(points MountPoints) bool {
+	err = t.EditMountPoints(func(points MountPoints) bool {
 		before := maps.Clone(points)
 		for _, folder := range request.GetFolders() {
 			point, recorded := points[folder]
@@ -62,7 +62,7 @@ func (k *Keeper) CheckFolders(ctx context.Context, request *skep.NodeCheckFolder
 		return nil, fmt.Errorf("its swarmd failed to save its state: %w", err)
 	}
 	// A full disk prevents new records, but the answer from the stored ones is still true.
-	k.Log.WarnContext(ctx, "failed to record the mount points of folders", slog.Any("error", err))
+	t.Log.WarnContext(ctx, "failed to record the mount points of folders", slog.Any("error", err))
 	return reply, nil
 }
 
@@ -92,12 +92,12 @@ func (points MountPoints) record(table mounttable.Table, folder, resolved string
 
 // RecordNewFolders records the mount points of the folders that no check has seen, such as those of the tasks that an
 // earlier release has started. It leaves the others alone, so that their disks can sleep.
-func (k *Keeper) RecordNewFolders(ctx context.Context, inUse []string) {
+func (t *Tracker) RecordNewFolders(ctx context.Context, inUse []string) {
 	if len(inUse) == 0 {
 		return
 	}
 	var unrecorded []string
-	err := k.EditMountPoints(func(points MountPoints) bool {
+	err := t.EditMountPoints(func(points MountPoints) bool {
 		unrecorded = slices.DeleteFunc(slices.Clone(inUse), func(folder string) bool { return points[folder] != "" })
 		before := len(points)
 		if before > maxMountPoints {
@@ -106,9 +106,9 @@ func (k *Keeper) RecordNewFolders(ctx context.Context, inUse []string) {
 		return len(points) < before
 	})
 	if err == nil && len(unrecorded) > 0 {
-		_, err = k.CheckFolders(ctx, &skep.NodeCheckFolders{Folders: unrecorded})
+		_, err = t.CheckFolders(ctx, &skep.NodeCheckFolders{Folders: unrecorded})
 	}
 	if err != nil {
-		k.Log.DebugContext(ctx, "failed to record the mount points of folders", slog.Any("error", err))
+		t.Log.DebugContext(ctx, "failed to record the mount points of folders", slog.Any("error", err))
 	}
 }

@@ -45,16 +45,16 @@ func TestFolderIsUnmountedUntilItIsAccepted(t *testing.T) {
 		}
 	}
 	stored := MountPoints{known: disk}
-	keeper := &Keeper{Log: slog.New(slog.DiscardHandler), EditMountPoints: func(edit func(MountPoints) bool) error { edit(stored); return nil }}
+	tracker := &Tracker{Log: slog.New(slog.DiscardHandler), EditMountPoints: func(edit func(MountPoints) bool) error { edit(stored); return nil }}
 	folders := []string{known, other, missing}
 	expect := func(accept bool, want int) {
 		t.Helper()
-		reply, err := keeper.CheckFolders(t.Context(), &skep.NodeCheckFolders{Folders: folders, Accept: accept})
+		reply, err := tracker.CheckFolders(t.Context(), &skep.NodeCheckFolders{Folders: folders, Accept: accept})
 		if err != nil || len(reply.Unmounted) != want {
 			t.Fatalf("got %v and %v, want %d unmounted", reply, err, want)
 		}
 	}
-	if keeper.RecordNewFolders(t.Context(), folders); stored[known] != disk || stored[missing] != "" {
+	if tracker.RecordNewFolders(t.Context(), folders); stored[known] != disk || stored[missing] != "" {
 		t.Errorf("got the records %v", stored)
 	}
 	expect(false, 1)

@@ -28,13 +28,13 @@ type disks struct {
 	recorded MountPoints
 }
 
-func (k *Keeper) readDisks() (disks, error) {
+func (t *Tracker) readDisks() (disks, error) {
 	table, err := mounttable.Read()
 	if err != nil {
 		return disks{}, err
 	}
 	found := disks{table: table}
-	err = k.EditMountPoints(func(stored MountPoints) bool {
+	err = t.EditMountPoints(func(stored MountPoints) bool {
 		found.recorded = maps.Clone(stored)
 		return false
 	})
@@ -42,7 +42,7 @@ func (k *Keeper) readDisks() (disks, error) {
 }
 
 // Prospects says for each missing path whether CreateFolders would create it. It returns nil if a disk hangs.
-func (k *Keeper) Prospects(ctx context.Context, kinds map[string]skep.NodePath_Kind) map[string]*skep.FolderProspect {
+func (t *Tracker) Prospects(ctx context.Context, kinds map[string]skep.NodePath_Kind) map[string]*skep.FolderProspect {
 	var missing []string
 	for path, kind := range kinds {
 		if kind == skep.NodePath_MISSING {
@@ -55,7 +55,7 @@ func (k *Keeper) Prospects(ctx context.Context, kinds map[string]skep.NodePath_K
 	ctx, cancel := context.WithTimeout(ctx, pathsTimeout)
 	defer cancel()
 	result := make(chan map[string]*skep.FolderProspect, 1)
-	machine, err := k.readDisks()
+	machine, err := t.readDisks()
 	go func() {
 		prospects := map[string]*skep.FolderProspect{}
 		for _, path := range missing {
@@ -76,8 +76,8 @@ func (k *Keeper) Prospects(ctx context.Context, kinds map[string]skep.NodePath_K
 }
 
 // CreateFolders creates the missing ones of some folders. It creates none if any has an obstacle.
-func (k *Keeper) CreateFolders(ctx context.Context, request *skep.NodeCreateFolders) error {
-	machine, err := k.readDisks()
+func (t *Tracker) CreateFolders(ctx context.Context, request *skep.NodeCreateFolders) error {
+	machine, err := t.readDisks()
 	if err != nil {
 		return fmt.Errorf("its swarmd cannot tell which disks are mounted: %w", err)
 	}
@@ -97,7 +97,7 @@ func (k *Keeper) CreateFolders(ctx context.Context, request *skep.NodeCreateFold
 	for _, path := range missing {
 		path = filepath.Clean(path)
 		if machine.isTemporary(path) {
-			if err := k.recordTemporary(path); err != nil {
+			if err := t.recordTemporary(path); err != nil {
 				return fmt.Errorf("its swarmd failed to save its state: %w", err)
 			}
 		}

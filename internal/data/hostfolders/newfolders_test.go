@@ -70,16 +70,16 @@ func TestOneObstacleCreatesNoFolder(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "empty"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	keeper := keeperInMemory()
+	tracker := trackerInMemory()
 	good := filepath.Join(dir, "shop/db")
-	if err := keeper.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, filepath.Join(dir, "empty/db")}}); err == nil {
+	if err := tracker.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, filepath.Join(dir, "empty/db")}}); err == nil {
 		t.Error("a folder was created in an empty one")
 	}
 	if _, err := os.Stat(good); err == nil {
 		t.Error("a refused request has created a folder")
 	}
 	for range 2 {
-		if err := keeper.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, good + "/inner"}}); err != nil {
+		if err := tracker.CreateFolders(t.Context(), &skep.NodeCreateFolders{Paths: []string{good, good + "/inner"}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,9 +88,9 @@ func TestOneObstacleCreatesNoFolder(t *testing.T) {
 	}
 }
 
-func keeperInMemory() *Keeper {
+func trackerInMemory() *Tracker {
 	var created []string
-	return &Keeper{
+	return &Tracker{
 		Log:             slog.New(slog.DiscardHandler),
 		EditMountPoints: func(edit func(MountPoints) bool) error { edit(MountPoints{}); return nil },
 		EditTemporary:   func(edit func(*[]string) bool) error { edit(&created); return nil },

@@ -30,13 +30,13 @@ type lookup struct {
 
 // Resolve triggers the automounts on the way to each path, and returns where the paths lead. It leaves out those
 // that are missing or do not answer in time.
-func (k *Keeper) Resolve(ctx context.Context, paths []string) map[string]string {
-	return k.resolver.resolve(ctx, paths)
+func (t *Tracker) Resolve(ctx context.Context, paths []string) map[string]string {
+	return t.resolver.resolve(ctx, paths)
 }
 
 // LinkTargets returns where those of some paths lead that have a symbolic link.
-func (k *Keeper) LinkTargets(ctx context.Context, paths map[string]skep.NodePath_Kind) map[string]string {
-	targets := k.Resolve(ctx, slices.Collect(maps.Keys(paths)))
+func (t *Tracker) LinkTargets(ctx context.Context, paths map[string]skep.NodePath_Kind) map[string]string {
+	targets := t.Resolve(ctx, slices.Collect(maps.Keys(paths)))
 	maps.DeleteFunc(targets, func(path, target string) bool { return filepath.Clean(path) == target })
 	return targets
 }

@@ -30,8 +30,8 @@ func (m disks) isTemporary(folder string) bool {
 }
 
 // recordTemporary remembers a folder that is about to be created.
-func (k *Keeper) recordTemporary(folder string) error {
-	return k.EditTemporary(func(created *[]string) bool {
+func (t *Tracker) recordTemporary(folder string) error {
+	return t.EditTemporary(func(created *[]string) bool {
 		if slices.Contains(*created, folder) {
 			return false
 		}
@@ -42,11 +42,11 @@ func (k *Keeper) recordTemporary(folder string) error {
 }
 
 // wasCreated reports whether a deploy has created a path as a temporary folder.
-func (k *Keeper) wasCreated(path string) (found bool) {
+func (t *Tracker) wasCreated(path string) (found bool) {
 	if !claims.IsTemporaryFolder(path) {
 		return false
 	}
-	_ = k.EditTemporary(func(created *[]string) bool { // it fails only to save
+	_ = t.EditTemporary(func(created *[]string) bool { // it fails only to save
 		found = slices.Contains(*created, filepath.Clean(path))
 		return false
 	})
@@ -55,21 +55,21 @@ func (k *Keeper) wasCreated(path string) (found bool) {
 
 // restoreTemporary creates those of some folders again that a deploy has created. After a failure, the engine rejects
 // the task that needs the folder.
-func (k *Keeper) restoreTemporary(ctx context.Context, folders []string) {
+func (t *Tracker) restoreTemporary(ctx context.Context, folders []string) {
 	for _, folder := range folders {
-		if !k.wasCreated(folder) {
+		if !t.wasCreated(folder) {
 			continue
 		}
 		if err := os.MkdirAll(folder, folderMode); err != nil && !errors.Is(err, fs.ErrExist) {
-			k.Log.WarnContext(ctx, "failed to create a temporary folder again", slog.String("folder", folder), slog.Any("error", err))
+			t.Log.WarnContext(ctx, "failed to create a temporary folder again", slog.String("folder", folder), slog.Any("error", err))
 		}
 	}
 }
 
 // AssumeRestored changes the kind of each missing path that is created again before a task mounts it.
-func (k *Keeper) AssumeRestored(kinds map[string]skep.NodePath_Kind) {
+func (t *Tracker) AssumeRestored(kinds map[string]skep.NodePath_Kind) {
 	for path, kind := range kinds {
-		if kind == skep.NodePath_MISSING && k.wasCreated(path) {
+		if kind == skep.NodePath_MISSING && t.wasCreated(path) {
 			kinds[path] = skep.NodePath_LOCAL_FOLDER
 		}
 	}

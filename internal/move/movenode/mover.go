@@ -21,7 +21,7 @@ import (
 // Mover does a node's part of volume moves. All fields are required.
 type Mover struct {
 	Engine  *localengine.Engine
-	Folders *hostfolders.Keeper
+	Folders *hostfolders.Tracker
 	// Secrets is where the tasks with host settings have their secrets and configs.
 	Secrets taskfiles.Dir
 }

@@ -12,7 +12,7 @@ import (
 func TestMoveRefusesAFolderWithoutItsDisk(t *testing.T) {
 	t.Parallel()
 	disk := t.TempDir()
-	m := &Mover{Folders: &hostfolders.Keeper{
+	m := &Mover{Folders: &hostfolders.Tracker{
 		EditMountPoints: func(edit func(hostfolders.MountPoints) bool) error {
 			edit(hostfolders.MountPoints{disk + "/app": disk})
 			return nil

@@ -8,7 +8,7 @@
 //
 // # Guarantees
 //
-//   - The relay is a process of its own, which follows the engine by itself. A [Keeper] in swarmd only keeps it running.
+//   - The relay is a process of its own, which follows the engine by itself. A [Supervisor] in swarmd only keeps it running.
 //   - While the relay is dead, the table refuses the visitors of its ports at once, so that they can try IPv4.
 //   - A TCP port is relayed only if the task's program listens on [::]. Until the program listens at all, the port refuses IPv6.
 //   - A port that cannot be relayed refuses IPv6 if the Compose files name no mode for the port, as is usual (see

@@ -50,8 +50,8 @@ type balancerTrouble struct {
 func (t balancerTrouble) exists() bool { return len(t.missing) > 0 || t.err != nil }
 
 // keepIdleConnections configures the load balancers of an engine's overlay networks.
-func (o *Keeper) keepIdleConnections(ctx context.Context, overlays []network.Summary) (trouble balancerTrouble) {
-	namespaces, err := mountedNamespaces(ctx, o.engine.Socket())
+func (m *Maintainer) keepIdleConnections(ctx context.Context, overlays []network.Summary) (trouble balancerTrouble) {
+	namespaces, err := mountedNamespaces(ctx, m.engine.Socket())
 	if err != nil {
 		return balancerTrouble{err: err}
 	}
@@ -62,7 +62,7 @@ func (o *Keeper) keepIdleConnections(ctx context.Context, overlays []network.Sum
 		}
 		for _, path := range paths {
 			// A file is missing if the network is gone, or if the kernel has no IPVS.
-			if err := o.configureBalancer(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := m.configureBalancer(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				trouble.err = errors.Join(trouble.err, fmt.Errorf("configure IPVS in %s: %w", path, err))
 			}
 		}
@@ -71,11 +71,11 @@ func (o *Keeper) keepIdleConnections(ctx context.Context, overlays []network.Sum
 }
 
 // recordTrouble reports what two attempts in a row have left undone. One attempt can meet a network that is coming or going.
-func (o *Keeper) recordTrouble(ctx context.Context, previous, latest balancerTrouble) {
+func (m *Maintainer) recordTrouble(ctx context.Context, previous, latest balancerTrouble) {
 	if latest.err != nil && previous.err == nil {
-		o.log.WarnContext(ctx, "failed to raise the idle timeout of a load balancer; retrying", slog.Any("error", latest.err))
+		m.log.WarnContext(ctx, "failed to raise the idle timeout of a load balancer; retrying", slog.Any("error", latest.err))
 	}
-	o.engine.Assumptions.Record(balancersTakeTimeouts, latest.err == nil || previous.err == nil)
+	m.engine.Assumptions.Record(balancersTakeTimeouts, latest.err == nil || previous.err == nil)
 
 	var stillMissing []network.Summary
 	for _, n := range latest.missing {
@@ -84,20 +84,20 @@ func (o *Keeper) recordTrouble(ctx context.Context, previous, latest balancerTro
 		}
 	}
 	if len(stillMissing) == 0 {
-		o.engine.Assumptions.Record(balancersAreFound, true)
+		m.engine.Assumptions.Record(balancersAreFound, true)
 		return
 	}
 	// An engine can list a network that it has not set up, as Docker's managers do during a takeover.
-	if running, err := o.engine.Containers(ctx); err == nil {
+	if running, err := m.engine.Containers(ctx); err == nil {
 		isAffected := func(c container.Summary) bool { return localengine.IsOnAny(c, stillMissing) }
-		o.engine.Assumptions.Record(balancersAreFound, !slices.ContainsFunc(running, isAffected))
+		m.engine.Assumptions.Record(balancersAreFound, !slices.ContainsFunc(running, isAffected))
 	}
 }
 
 // configureWhileStarting configures the load balancers in the engine's default directory until ctx is done. An engine
 // that is starting runs tasks before it answers requests.
-func (o *Keeper) configureWhileStarting(ctx context.Context) {
-	dir := filepath.Join(filepath.Dir(o.engine.Socket()), "docker", "netns")
+func (m *Maintainer) configureWhileStarting(ctx context.Context) {
+	dir := filepath.Join(filepath.Dir(m.engine.Socket()), "docker", "netns")
 	for {
 		select {
 		case <-ctx.Done():
@@ -107,14 +107,14 @@ func (o *Keeper) configureWhileStarting(ctx context.Context) {
 		namespaces, _ := os.ReadDir(dir) // it may not exist yet
 		for _, namespace := range namespaces {
 			if isBalancer(namespace.Name()) {
-				_ = o.configureBalancer(filepath.Join(dir, namespace.Name())) // keepIdleConnections reports a lasting failure
+				_ = m.configureBalancer(filepath.Join(dir, namespace.Name())) // keepIdleConnections reports a lasting failure
 			}
 		}
 	}
 }
 
-func (o *Keeper) configureBalancer(path string) error {
-	o.loadIPVS.Do(func() { loadIPVS(context.Background()) }) // the engine loads the module only for the first service
+func (m *Maintainer) configureBalancer(path string) error {
+	m.loadIPVS.Do(func() { loadIPVS(context.Background()) }) // the engine loads the module only for the first service
 	namespace, err := netns.GetFromPath(path)
 	if err != nil {
 		return err

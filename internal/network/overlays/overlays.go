@@ -22,9 +22,9 @@ import (
 
 var errNotPaired = errors.New("the Docker Engine is not paired")
 
-// Keeper makes the overlay networks of a paired engine behave like the bridges of Compose: idle connections last,
+// Maintainer makes the overlay networks of a paired engine behave like the bridges of Compose: idle connections last,
 // and a standalone container returns after a reboot.
-type Keeper struct {
+type Maintainer struct {
 	engine   *localengine.Engine
 	pairedID func() string
 	log      *slog.Logger
@@ -38,21 +38,21 @@ type Keeper struct {
 	startsLeft atomic.Int32
 }
 
-// NewKeeper returns the Keeper of an engine. pairedID returns the node ID of the paired engine, or "".
-func NewKeeper(engine *localengine.Engine, pairedID func() string, assumeIPVS bool, log *slog.Logger) *Keeper {
-	return &Keeper{engine: engine, pairedID: pairedID, assumeIPVS: assumeIPVS, log: log, healthy: make(chan struct{}, 1)}
+// NewMaintainer returns the Maintainer of an engine. pairedID returns the node ID of the paired engine, or "".
+func NewMaintainer(engine *localengine.Engine, pairedID func() string, assumeIPVS bool, log *slog.Logger) *Maintainer {
+	return &Maintainer{engine: engine, pairedID: pairedID, assumeIPVS: assumeIPVS, log: log, healthy: make(chan struct{}, 1)}
 }
 
 // Run follows the engine until ctx is done.
-func (o *Keeper) Run(ctx context.Context) {
+func (m *Maintainer) Run(ctx context.Context) {
 	var starting sync.WaitGroup
 	defer starting.Wait()
-	starting.Go(func() { o.startStrandedWhenHealthy(ctx) })
-	canConfigureIPVS := os.Geteuid() == 0 && (o.assumeIPVS || !LacksIPVS(ctx))
+	starting.Go(func() { m.startStrandedWhenHealthy(ctx) })
+	canConfigureIPVS := os.Geteuid() == 0 && (m.assumeIPVS || !LacksIPVS(ctx))
 	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: time.Second}
 	for {
-		err := o.follow(ctx, canConfigureIPVS)
-		o.log.DebugContext(ctx, "stopped following the engine's networks", slog.Any("error", err))
+		err := m.follow(ctx, canConfigureIPVS)
+		m.log.DebugContext(ctx, "stopped following the engine's networks", slog.Any("error", err))
 		if errors.Is(err, localengine.ErrHangs) { // it may be starting
 			retry.Reset()
 		}
@@ -64,31 +64,31 @@ func (o *Keeper) Run(ctx context.Context) {
 
 // follow configures the existing load balancers and each new one, until the engine stops. That is urgent, because
 // a connection keeps the timeout that held at its last packet, and a pool opens its connections as its task starts.
-func (o *Keeper) follow(ctx context.Context, canConfigureIPVS bool) error {
-	if err := o.awaitPaired(ctx); err != nil {
+func (m *Maintainer) follow(ctx context.Context, canConfigureIPVS bool) error {
+	if err := m.awaitPaired(ctx); err != nil {
 		return err
 	}
-	o.startsLeft.Store(startAttempts) // the engine may have restarted
+	m.startsLeft.Store(startAttempts) // the engine may have restarted
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// An engine answers before it subscribes, so it is asked for the events since now.
-	stream := o.engine.Docker(ctx).Events(ctx, client.EventsListOptions{
+	stream := m.engine.Docker(ctx).Events(ctx, client.EventsListOptions{
 		Since:   strconv.FormatInt(time.Now().Unix(), 10),
 		Filters: client.Filters{}.Add("type", "network").Add("event", "create"),
 	})
 	// The balancers of the nftables backend rely on the kernel's connection tracking, which has the long timeout.
-	needsTimeouts := canConfigureIPVS && o.engine.Backend() != skep.HostNetwork_NFTABLES
+	needsTimeouts := canConfigureIPVS && m.engine.Backend() != skep.HostNetwork_NFTABLES
 	var previous balancerTrouble
 	for {
 		var latest balancerTrouble
 		if needsTimeouts {
-			overlays, err := overlayNetworks(ctx, o.engine)
+			overlays, err := overlayNetworks(ctx, m.engine)
 			if err != nil {
 				return err
 			}
-			latest = o.keepIdleConnections(ctx, overlays)
+			latest = m.keepIdleConnections(ctx, overlays)
 		}
-		o.recordTrouble(ctx, previous, latest)
+		m.recordTrouble(ctx, previous, latest)
 		previous = latest
 		var retry <-chan time.Time
 		if latest.exists() {
@@ -104,8 +104,8 @@ func (o *Keeper) follow(ctx context.Context, canConfigureIPVS bool) error {
 }
 
 // awaitPaired waits for the engine to answer, and fails unless it is the paired one.
-func (o *Keeper) awaitPaired(ctx context.Context) error {
-	id := o.pairedID()
+func (m *Maintainer) awaitPaired(ctx context.Context) error {
+	id := m.pairedID()
 	if id == "" {
 		return errNotPaired
 	}
@@ -113,8 +113,8 @@ func (o *Keeper) awaitPaired(ctx context.Context) error {
 	defer early.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	early.Go(func() { o.configureWhileStarting(ctx) })
-	info, err := o.engine.Info(ctx)
+	early.Go(func() { m.configureWhileStarting(ctx) })
+	info, err := m.engine.Info(ctx)
 	if err == nil && info.Swarm.NodeID != id {
 		return errNotPaired
 	}

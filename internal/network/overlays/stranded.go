@@ -29,41 +29,41 @@ const (
 var attachFailure = regexp.MustCompile(`attach(ing)? to network|network \S+ not found`)
 
 // Checked implements pairingnode.Link.Checked.
-func (o *Keeper) Checked(healthy bool) {
+func (m *Maintainer) Checked(healthy bool) {
 	if !healthy {
-		o.startsLeft.Store(startAttempts)
+		m.startsLeft.Store(startAttempts)
 		return
 	}
 	select {
-	case o.healthy <- struct{}{}:
+	case m.healthy <- struct{}{}:
 	default:
 	}
 }
 
 // startStrandedWhenHealthy completes the restarts that the engine has given up. It tries only once to attach a
 // container, which fails if the managers are locked, or boot more slowly than this machine.
-func (o *Keeper) startStrandedWhenHealthy(ctx context.Context) {
+func (m *Maintainer) startStrandedWhenHealthy(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-o.healthy:
+		case <-m.healthy:
 		}
-		left := o.startsLeft.Swap(0)
+		left := m.startsLeft.Swap(0)
 		if left == 0 {
 			continue
 		}
-		if err := o.startStranded(ctx); err != nil && ctx.Err() == nil {
-			o.startsLeft.CompareAndSwap(0, left-1) // unless another outage has begun
-			o.log.WarnContext(ctx, "failed to restart the standalone containers on overlay networks", slog.Any("error", err))
+		if err := m.startStranded(ctx); err != nil && ctx.Err() == nil {
+			m.startsLeft.CompareAndSwap(0, left-1) // unless another outage has begun
+			m.log.WarnContext(ctx, "failed to restart the standalone containers on overlay networks", slog.Any("error", err))
 		}
 	}
 }
 
-func (o *Keeper) startStranded(ctx context.Context) error {
+func (m *Maintainer) startStranded(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	docker := o.engine.Docker(ctx)
+	docker := m.engine.Docker(ctx)
 	exited, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("status", "exited")})
 	if err != nil {
 		return err
@@ -81,12 +81,12 @@ func (o *Keeper) startStranded(ctx context.Context) error {
 	}
 	var errs []error
 	for _, c := range slices.Concat(owners, sharers) {
-		stranded, err := isStranded(ctx, o.engine, c.ID)
+		stranded, err := isStranded(ctx, m.engine, c.ID)
 		if errdefs.IsNotFound(err) { // it was removed meanwhile
 			continue
 		}
 		if stranded {
-			o.log.InfoContext(ctx, "starting a container that the engine could not attach to its network", slog.String("container", localengine.NameOf(c)))
+			m.log.InfoContext(ctx, "starting a container that the engine could not attach to its network", slog.String("container", localengine.NameOf(c)))
 			_, err = docker.ContainerStart(ctx, c.ID, client.ContainerStartOptions{})
 		}
 		if err != nil {

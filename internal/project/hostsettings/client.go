@@ -22,7 +22,7 @@ func (m *machine) advanceClient(ctx context.Context, t *api.Task) {
 	switch {
 	case state.NetworkOwner(t) == "":
 		m.bind(ctx, s, t)
-	case !exists || hasLostOwner(s, t): // the Keeper stops it
+	case !exists || hasLostOwner(s, t): // the Coordinator stops it
 	case state.AwaitsExchange(t):
 		m.exchange(ctx, t)
 	case claims.AwaitsDisk(t): // it was prepared before a reboot, and the dispatcher cannot keep swarmd from starting it

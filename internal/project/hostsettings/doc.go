@@ -5,7 +5,7 @@
 //
 //  1. The engine creates a placeholder, which cannot start: see [state.PlaceholderSysctl]. The dispatcher tells the engine
 //     only to prepare the task, and [Hold] keeps the task PREPARING.
-//  2. Once the node has what the task needs, the [Keeper] sends it the settings, addresses and files. Package hostsettingsnode
+//  2. Once the node has what the task needs, the [Coordinator] sends it the settings, addresses and files. Package hostsettingsnode
 //     replaces the placeholder. The task is then READY, and the engine may start it.
 //  3. The engine takes the new container for a standalone one, and asks to attach it. [Attachment] gives it the task's
 //     address.
@@ -19,5 +19,5 @@
 // Every step can be repeated, and the next one follows from the stored task, so a new leader continues. The steps of
 // different tasks run at the same time, and the clean-up spares a task until its step has ended.
 //
-// The Keeper also records which needs each node meets. The scheduler, moves and restores place tasks by that record.
+// The Coordinator also records which needs each node meets. The scheduler, moves and restores place tasks by that record.
 package hostsettings

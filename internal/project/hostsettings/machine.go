@@ -26,9 +26,9 @@ const (
 	stepTimeout = 5 * time.Minute
 )
 
-// machine does the Keeper's work on one paired engine. A step has its own goroutine, and changes no field.
+// machine does the Coordinator's work on one paired engine. A step has its own goroutine, and changes no field.
 type machine struct {
-	*Keeper
+	*Coordinator
 	id string
 
 	surveyed   []state.Need

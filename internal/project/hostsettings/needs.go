@@ -220,7 +220,7 @@ func residentNeeds(s *store.Snapshot, n *api.Node) (needs []state.Need) {
 	return needs
 }
 
-// recordNeeds returns the writes that store the Keeper's own survey of n. They also restart the running tasks whose
+// recordNeeds returns the writes that store the Coordinator's own survey of n. They also restart the running tasks whose
 // device has returned, because a container keeps the device that it had at its start.
 func recordNeeds(s *store.Snapshot, n *api.Node, asked, lacking []state.Need) (writes []store.Object) {
 	record := pair.RecordOf(n)

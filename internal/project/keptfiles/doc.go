@@ -5,9 +5,9 @@
 //
 //  1. The scheduler calls [Assign]. A task awaits files if an earlier one had the same service, slot, node and
 //     generation (see model.SameGeneration). The dispatcher tells the engine only to prepare such a task.
-//  2. Once nothing else keeps the task from starting, the [Keeper] sends swarmd the tasks that may have the files.
+//  2. Once nothing else keeps the task from starting, the [Coordinator] sends swarmd the tasks that may have the files.
 //     Package writablelayer finds the one that does, and exchanges the layers. That can be repeated.
-//  3. The Keeper stores the outcome, and the engine starts the task. If swarmd does not answer, the task starts without
+//  3. The Coordinator stores the outcome, and the engine starts the task. If swarmd does not answer, the task starts without
 //     the files after the same wait as a task with data, and health reports that.
 //
 // A move copies the files from the container of one of the [Holders] to its destination. The first task there awaits

@@ -13,7 +13,7 @@ import (
 	"skep/store/swarmds"
 )
 
-// This file has what the Keeper and the Revealer share.
+// This file has what the Coordinator and the Revealer share.
 
 // followMachines runs follow for each paired machine, and any other on which a task awaits files, until ctx is done. It
 // wakes them when a node changes, or when concernsTask accepts the change of a task.

@@ -34,7 +34,7 @@ type Server struct {
 	// Ask, if set, reaches the nodes, which say what they have for host settings.
 	Ask swarmds.Ask
 	// Names, if set, reserves the names of containers on the nodes. Its caller runs it.
-	Names *reservednames.Keeper
+	Names *reservednames.Coordinator
 	// ShipsTags, if set, reports whether every manager can read and serve the images of hand-built tags.
 	ShipsTags func() bool
 	// AutoUpdates, if set, describes the automatic updates of a stack.

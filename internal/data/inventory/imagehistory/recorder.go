@@ -25,7 +25,7 @@ import (
 type Recorder struct {
 	Engine *localengine.Engine
 	// Folders tells whether the folders of a use still exist.
-	Folders *hostfolders.Keeper
+	Folders *hostfolders.Tracker
 	// EditUses calls edit with the stored record, and saves it if edit returns true.
 	EditUses func(edit func(*Uses) bool) error
 	Log      *slog.Logger

@@ -34,7 +34,7 @@ type Reporter struct {
 	Engine   *localengine.Engine
 	Listings *localengine.Cache
 	Kills    *taskcontainer.MemoryKills
-	Folders  *hostfolders.Keeper
+	Folders  *hostfolders.Tracker
 	Compose  *composehistory.Recorder
 	Images   *imagehistory.Recorder
 	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to.

@@ -68,7 +68,7 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 		EditSmallVolumes: func(func(*[]composehistory.Folder) bool) error { return nil },
 		EditFolders:      func(func(*[]composehistory.Folder) bool) error { return nil },
 	}
-	folders := &hostfolders.Keeper{Log: log}
+	folders := &hostfolders.Tracker{Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, Log: log, EditUses: func(func(*imagehistory.Uses) bool) error { return nil }}
 	reporter := &Reporter{
 		Engine: engine, Listings: new(localengine.Cache), Kills: new(taskcontainer.MemoryKills), Folders: folders, Compose: compose, Images: images,

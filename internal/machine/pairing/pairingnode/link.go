@@ -82,7 +82,7 @@ type Link struct {
 	// Loopback, if set, returns the loopback ports that are open, and why any other is not.
 	Loopback func() (state.OpenPorts, error)
 	// Network learns the engine's addresses, and has the firewalls of the other nodes admit them.
-	Network *firewallnode.Keeper
+	Network *firewallnode.Enforcer
 	// StopTasks stops the tasks of the engine, which is the node nodeID, with their grace periods, so that the leader replaces them.
 	StopTasks func(ctx context.Context, nodeID string) error
 	// Restored is set from a restore of this manager until its first pairing.

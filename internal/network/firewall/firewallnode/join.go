@@ -35,9 +35,9 @@ const (
 )
 
 // Announce reports the addresses with which the engine is about to join. It returns nil once the engine may do so.
-func (k *Keeper) Announce(ctx context.Context, conn grpc.ClientConnInterface, arrival Arrival, addresses ...string) error {
+func (e *Enforcer) Announce(ctx context.Context, conn grpc.ClientConnInterface, arrival Arrival, addresses ...string) error {
 	leader := skep.NewHostNetworksClient(conn)
-	waited, err := k.reportJoin(ctx, leader, addresses)
+	waited, err := e.reportJoin(ctx, leader, addresses)
 	if status.Code(err) == codes.Unimplemented {
 		return nil
 	}
@@ -45,47 +45,47 @@ func (k *Keeper) Announce(ctx context.Context, conn grpc.ClientConnInterface, ar
 		return err
 	}
 	if arrival == NewMachine || waited < rejoinPatience {
-		if err := k.awaitFirewalls(ctx, leader); err != nil {
+		if err := e.awaitFirewalls(ctx, leader); err != nil {
 			return err
 		}
 	}
-	k.explainWait(nil)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.Tunnel.CheckPeers(k.rules.GetWireguard())
+	e.explainWait(nil)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.Tunnel.CheckPeers(e.rules.GetWireguard())
 }
 
 // reportJoin returns for how long the leader has known of the join.
-func (k *Keeper) reportJoin(ctx context.Context, leader skep.HostNetworksClient, addresses []string) (time.Duration, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.engineID, k.addresses = "", canonical(addresses)
-	if err := k.sync(ctx, leader); err != nil {
+func (e *Enforcer) reportJoin(ctx context.Context, leader skep.HostNetworksClient, addresses []string) (time.Duration, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.engineID, e.addresses = "", canonical(addresses)
+	if err := e.sync(ctx, leader); err != nil {
 		return 0, err
 	}
-	if k.waitingSince.IsZero() {
-		k.waitingSince = time.Now()
+	if e.waitingSince.IsZero() {
+		e.waitingSince = time.Now()
 	}
-	return time.Since(k.waitingSince), nil
+	return time.Since(e.waitingSince), nil
 }
 
-func (k *Keeper) awaitFirewalls(ctx context.Context, leader skep.HostNetworksClient) error {
+func (e *Enforcer) awaitFirewalls(ctx context.Context, leader skep.HostNetworksClient) error {
 	r, err := leader.AwaitFirewalls(ctx, &skep.AwaitFirewallsRequest{Joining: true})
 	if err != nil || len(r.GetPending()) == 0 {
 		return err
 	}
 	err = fmt.Errorf("the Docker Engine cannot join, because the firewall of %s does not admit it yet: start or unlock swarmd there; "+
 		"if swarmd is gone for good, remove that node from the swarm", strings.Join(r.GetPending(), ", "))
-	k.explainWait(err)
+	e.explainWait(err)
 	return err
 }
 
 // explainWait saves why the engine does not join, or deletes that for nil. A failure is harmless: the log has the same text.
-func (k *Keeper) explainWait(reason error) {
-	if k.Table == nil {
+func (e *Enforcer) explainWait(reason error) {
+	if e.Table == nil {
 		return
 	}
-	file := k.Table.file + waitingSuffix
+	file := e.Table.file + waitingSuffix
 	if reason == nil {
 		_ = os.Remove(file)
 		return

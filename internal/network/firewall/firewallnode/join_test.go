@@ -82,7 +82,7 @@ func TestJoinDoesNotWaitForAStoppedSwarmdThatIsNoObstacle(t *testing.T) {
 	for name, prepare := range map[string]func(s *swarm, b *machine){
 		"its engine is down": func(s *swarm, _ *machine) { s.setDown("b") },
 		"it admits the address already": func(s *swarm, b *machine) {
-			b.keeper.Joined(s.t.Context(), b, "b", b.addr, addrC)
+			b.enforcer.Joined(s.t.Context(), b, "b", b.addr, addrC)
 		},
 		"it filters nothing": func(s *swarm, _ *machine) { s.put(engineNode("x", "")) },
 		"it cannot load its table": func(s *swarm, b *machine) {

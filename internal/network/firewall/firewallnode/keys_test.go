@@ -16,7 +16,7 @@ func keyNamed(name string) string {
 	return base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%32s", name))
 }
 
-// reportKey sends a report in place of the Keeper, and returns the machine's plan.
+// reportKey sends a report in place of the Enforcer, and returns the machine's plan.
 func (m *machine) reportKey(key string) *skep.WireGuardPlan {
 	m.t.Helper()
 	m.stop()

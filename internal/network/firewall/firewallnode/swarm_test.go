@@ -42,12 +42,12 @@ type swarm struct {
 	refusal error
 }
 
-// machine is the node, the engine and the kernel of a Keeper.
+// machine is the node, the engine and the kernel of an Enforcer.
 type machine struct {
 	*swarm
 	name, addr, file string
 	conn             *inproc.Conn
-	keeper           *Keeper
+	enforcer         *Enforcer
 	stop             func()
 
 	table          string
@@ -138,17 +138,17 @@ func (m *machine) connect() {
 
 func (m *machine) start() {
 	log := slog.New(slog.DiscardHandler)
-	m.keeper = &Keeper{Node: m, Engine: fakeEngine{m}, Table: openTable(m.file, m), Tunnel: encryptionnode.Open("", true, log), Log: log}
+	m.enforcer = &Enforcer{Node: m, Engine: fakeEngine{m}, Table: openTable(m.file, m), Tunnel: encryptionnode.Open("", true, log), Log: log}
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { m.keeper.Run(ctx) })
+	running.Go(func() { m.enforcer.Run(ctx) })
 	m.stop = func() { cancel(); running.Wait() }
 	m.t.Cleanup(m.stop)
 	synctest.Wait()
 }
 
 func (m *machine) announce(arrival Arrival) error {
-	return m.keeper.Announce(m.t.Context(), m, arrival, m.addr)
+	return m.enforcer.Announce(m.t.Context(), m, arrival, m.addr)
 }
 
 // join joins the engine as a Link does, and pairs it.
@@ -158,7 +158,7 @@ func (m *machine) join(id string) {
 	}
 	m.put(pair.WithRecord(engineNode(id, m.addr), pair.Record{Swarmd: m.name}))
 	m.edit(m.name, func(n *api.Node) { n.Spec = pair.WithRecord(n, pair.Record{Engine: id}).Spec })
-	m.keeper.Joined(m.t.Context(), m, id, m.addr)
+	m.enforcer.Joined(m.t.Context(), m, id, m.addr)
 	synctest.Wait()
 }
 

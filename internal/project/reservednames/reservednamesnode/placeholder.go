@@ -63,7 +63,7 @@ func (p placeholder) labels() map[string]string {
 
 func plainName(name string) string { return strings.TrimPrefix(name, "/") }
 
-// RemoveAll removes the placeholders of an engine whose [Holder] no longer runs.
+// RemoveAll removes the placeholders of an engine whose [Reserver] no longer runs.
 func RemoveAll(ctx context.Context, docker *client.Client) error {
 	return reconcile(ctx, docker, nil, nil)
 }

@@ -107,11 +107,11 @@ func dropOtherSpecs(ctx context.Context, in *store.Store, serviceID string) erro
 	if !slices.ContainsFunc(tasks, misleads) {
 		return nil // they stay, with their logs
 	}
-	keepers := slotKeepers(tasks)
+	newestIDs := newestBySlot(tasks)
 	for batch := range slices.Chunk(tasks, sweepBatch) {
 		err := in.Update(ctx, func(tx *store.Tx) error {
 			for _, t := range batch {
-				if err := retire(tx, v, t.Id, keepers[t.Slot] == t.Id); err != nil {
+				if err := retire(tx, v, t.Id, newestIDs[t.Slot] == t.Id); err != nil {
 					return err
 				}
 			}
@@ -124,10 +124,10 @@ func dropOtherSpecs(ctx context.Context, in *store.Store, serviceID string) erro
 	return nil
 }
 
-// slotKeepers returns the ID of the newest task in each slot, if the slot numbers have a gap, and otherwise nil. For
+// newestBySlot returns the ID of the newest task in each slot, if the slot numbers have a gap, and otherwise nil. For
 // example, the replicas have slots 1 and 3. Without their tasks, the orchestrator would start slots 1 and 2, and the second
 // replica would not get the data of slot 3.
-func slotKeepers(tasks []*api.Task) map[uint64]string {
+func newestBySlot(tasks []*api.Task) map[uint64]string {
 	newest := map[uint64]string{}
 	var highest uint64
 	for _, t := range tasks {

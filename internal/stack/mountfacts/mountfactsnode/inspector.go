@@ -21,7 +21,7 @@ import (
 // Inspector answers the leader's questions about the mounts of a deploy. All exported fields are required.
 type Inspector struct {
 	Engine  *localengine.Engine
-	Folders *hostfolders.Keeper
+	Folders *hostfolders.Tracker
 	Log     *slog.Logger
 
 	imageFiles sync.Map // whether an imagePath has files

@@ -26,33 +26,33 @@ const (
 	failureLimit = time.Minute
 )
 
-// Keeper has the files handed over to the tasks that wait for them. All fields are required.
-type Keeper struct {
+// Coordinator has the files handed over to the tasks that wait for them. All fields are required.
+type Coordinator struct {
 	Store *store.Store
 	Ask   swarmds.Ask
 	Log   *slog.Logger
 }
 
 // Run works until ctx is done. Only the leader runs it.
-func (k *Keeper) Run(ctx context.Context) error {
+func (co *Coordinator) Run(ctx context.Context) error {
 	isDue := func(c store.Change) bool {
 		t, _ := c.New.(*api.Task)
 		return state.DueForFiles(t)
 	}
-	followMachines(ctx, k.Store, isDue, k.follow)
+	followMachines(ctx, co.Store, isDue, co.follow)
 	return nil
 }
 
-// machine does the Keeper's work on one engine.
+// machine does the Coordinator's work on one engine.
 type machine struct {
-	*Keeper
+	*Coordinator
 	id string
 	// dueSince has the time of the first request for each task that waits, by task ID.
 	dueSince map[string]time.Time
 }
 
-func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
-	m := &machine{Keeper: k, id: nodeID, dueSince: map[string]time.Time{}}
+func (co *Coordinator) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+	m := &machine{Coordinator: co, id: nodeID, dueSince: map[string]time.Time{}}
 	repeat(ctx, wake, retryInterval, m.pass)
 }
 

@@ -11,32 +11,32 @@ import (
 	"skep/store/swarmds"
 )
 
-// Keeper takes the tasks with host settings through their steps. All fields are required.
-type Keeper struct {
+// Coordinator takes the tasks with host settings through their steps. All fields are required.
+type Coordinator struct {
 	Store *store.Store
 	Ask   swarmds.Ask
 	Log   *slog.Logger
 }
 
 // Run works until ctx is done. Only the leader runs it.
-func (k *Keeper) Run(ctx context.Context) error {
+func (c *Coordinator) Run(ctx context.Context) error {
 	swarmds.Runner{
-		Store:         k.Store,
+		Store:         c.Store,
 		Keys:          []store.Key{store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode)},
-		Concerns:      concernsKeeper,
-		Follow:        k.follow,
-		BeforeWake:    k.tidy,
+		Concerns:      concernsCoordinator,
+		Follow:        c.follow,
+		BeforeWake:    c.tidy,
 		RetryInterval: retryInterval,
 	}.Run(ctx)
 	return nil
 }
 
-func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
-	m := &machine{Keeper: k, id: nodeID, steps: newSteps()}
+func (c *Coordinator) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+	m := &machine{Coordinator: c, id: nodeID, steps: newSteps()}
 	m.run(ctx, wake)
 }
 
-func concernsKeeper(c store.Change) bool {
+func concernsCoordinator(c store.Change) bool {
 	for _, object := range []store.Object{c.Old, c.New} {
 		switch o := object.(type) {
 		case *api.Node:
@@ -57,13 +57,13 @@ func concernsKeeper(c store.Change) bool {
 }
 
 // tidy makes the changes for which a node's swarmd is not needed. It reports whether they were stored.
-func (k *Keeper) tidy(ctx context.Context, s *store.Snapshot, nodeID string) (stored bool) {
+func (c *Coordinator) tidy(ctx context.Context, s *store.Snapshot, nodeID string) (stored bool) {
 	stored = true
 	for seen := range s.TasksOn(nodeID) {
 		if !isSpent(s, seen) && !hasLostOwner(s, seen) {
 			continue
 		}
-		stored = k.write(ctx, func(tx *store.Tx) error {
+		stored = c.write(ctx, func(tx *store.Tx) error {
 			switch t, _ := tx.Tasks.Get(seen.GetId()); {
 			case isSpent(tx.Snapshot, t):
 				return tx.Delete(t)
@@ -77,10 +77,10 @@ func (k *Keeper) tidy(ctx context.Context, s *store.Snapshot, nodeID string) (st
 }
 
 // write logs a failure, and reports whether there was none.
-func (k *Keeper) write(ctx context.Context, f func(*store.Tx) error) bool {
-	err := k.Store.Update(ctx, f)
+func (c *Coordinator) write(ctx context.Context, f func(*store.Tx) error) bool {
+	err := c.Store.Update(ctx, f)
 	if err != nil && ctx.Err() == nil {
-		k.Log.WarnContext(ctx, "failed to store a step of a task with host settings; retrying", slog.Any("error", err))
+		c.Log.WarnContext(ctx, "failed to store a step of a task with host settings; retrying", slog.Any("error", err))
 	}
 	return err == nil
 }

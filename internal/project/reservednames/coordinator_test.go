@@ -19,10 +19,10 @@ import (
 
 // swarm is a leader with the paired machines "one" and "two". The service shop_db runs on the first.
 type swarm struct {
-	t      *testing.T
-	store  *store.Store
-	keeper *Keeper
-	stop   func()
+	t           *testing.T
+	store       *store.Store
+	coordinator *Coordinator
+	stop        func()
 
 	mu       sync.Mutex
 	failures map[string]error    // by node
@@ -68,10 +68,10 @@ func (s *swarm) removeService() {
 // lead replaces the leader.
 func (s *swarm) lead() {
 	s.stop()
-	s.keeper = &Keeper{Store: s.store, Ask: s.ask, Log: slog.New(slog.DiscardHandler)}
+	s.coordinator = &Coordinator{Store: s.store, Ask: s.ask, Log: slog.New(slog.DiscardHandler)}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { _ = s.keeper.Run(ctx) })
+	running.Go(func() { _ = s.coordinator.Run(ctx) })
 	s.stop = func() { cancel(); running.Wait() }
 }
 
@@ -169,7 +169,7 @@ func TestRelease(t *testing.T) {
 				s.expect("one", "shop-db-1", "shop_db_1")
 				s.fail(c.failing, c.err)
 				s.removeService()
-				if got := s.keeper.Release(t.Context(), "shop"); !slices.Equal(got, c.want) {
+				if got := s.coordinator.Release(t.Context(), "shop"); !slices.Equal(got, c.want) {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
 				s.mu.Lock()

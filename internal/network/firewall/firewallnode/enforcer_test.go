@@ -25,7 +25,7 @@ func TestNodeIsAdmittedBeforeItsEngineJoins(t *testing.T) {
 	runSwarm(t, func(s *swarm, a, b *machine) {
 		c := s.add("c", addrC, api.NodeRole_MANAGER)
 		a.wantClosed(a.addr, b.addr)
-		if err := c.keeper.Announce(s.t.Context(), c, NewMachine, addrC, "fd00::c"); err != nil {
+		if err := c.enforcer.Announce(s.t.Context(), c, NewMachine, addrC, "fd00::c"); err != nil {
 			s.t.Fatal(err)
 		}
 		s.put(engineNode("c", addrC))
@@ -64,7 +64,7 @@ func TestNodeThatWasDownLearnsOfAJoinAndANewAddress(t *testing.T) {
 
 func TestAddressesOutlastARestartWithoutTheEngine(t *testing.T) {
 	runSwarm(t, func(_ *swarm, a, b *machine) {
-		b.keeper.Joined(b.t.Context(), b, "b", b.addr, addrC)
+		b.enforcer.Joined(b.t.Context(), b, "b", b.addr, addrC)
 		b.stop()
 		b.start()
 		a.wantClosed(b.addr, addrC)

@@ -21,8 +21,8 @@ import (
 
 const keepInterval = 2 * time.Second
 
-// Keeper keeps a relay of this release running. All exported fields are required.
-type Keeper struct {
+// Supervisor keeps a relay of this release running. All exported fields are required.
+type Supervisor struct {
 	// File is the path of the relay's file.
 	File string
 	// Socket is the absolute path of the engine's socket.
@@ -36,34 +36,34 @@ type Keeper struct {
 }
 
 // Start keeps the relay running until Stop or Remove.
-func (k *Keeper) Start(ctx context.Context) {
+func (s *Supervisor) Start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { k.run(ctx) })
-	k.stop = func() { cancel(); running.Wait() }
+	running.Go(func() { s.run(ctx) })
+	s.stop = func() { cancel(); running.Wait() }
 }
 
 // Stop leaves the relay to itself.
-func (k *Keeper) Stop() { k.stop() }
+func (s *Supervisor) Stop() { s.stop() }
 
 // Remove ends the relay, and deletes its table. It must follow Start.
-func (k *Keeper) Remove(ctx context.Context) error {
-	k.stop()
-	if err := os.Remove(k.File); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (s *Supervisor) Remove(ctx context.Context) error {
+	s.stop()
+	if err := os.Remove(s.File); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return new(table).remove(ctx) // the relay may be dead
 }
 
-func (k *Keeper) run(ctx context.Context) {
+func (s *Supervisor) run(ctx context.Context) {
 	logged := ""
 	for {
-		problem, err := k.keep()
+		problem, err := s.keep()
 		if err != nil {
 			problem = "start the relay: " + err.Error()
 		}
 		if problem != "" && problem != logged {
-			k.Log.WarnContext(ctx, "IPv6 visitors may be refused, or appear with a private address", slog.String("error", problem))
+			s.Log.WarnContext(ctx, "IPv6 visitors may be refused, or appear with a private address", slog.String("error", problem))
 		}
 		logged = problem
 		select {
@@ -76,8 +76,8 @@ func (k *Keeper) run(ctx context.Context) {
 
 // keep starts a relay, unless one already runs for this version, engine socket and network namespace. It returns the
 // problem that the running relay has written to its file.
-func (k *Keeper) keep() (problem string, _ error) {
-	k.children = slices.DeleteFunc(k.children, func(pid int) bool {
+func (s *Supervisor) keep() (problem string, _ error) {
+	s.children = slices.DeleteFunc(s.children, func(pid int) bool {
 		reaped, _ := syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // -1 if it is gone already
 		return reaped != 0
 	})
@@ -85,14 +85,14 @@ func (k *Keeper) keep() (problem string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	identity := fmt.Sprintf("%s %q %s", version.String(), k.Socket, network)
-	content, isHeld := readLocked(k.File)
+	identity := fmt.Sprintf("%s %q %s", version.String(), s.Socket, network)
+	content, isHeld := readLocked(s.File)
 	running, problem, _ := strings.Cut(content, "\n")
-	isOwnChild := len(k.children) > 0 // its file is empty if the disk was full
+	isOwnChild := len(s.children) > 0 // its file is empty if the disk was full
 	if isHeld && (running == identity || isOwnChild) {
 		return problem, nil
 	}
-	return "", k.start(identity)
+	return "", s.start(identity)
 }
 
 // readLocked returns the content of the relay's file, if a relay holds it.
@@ -110,8 +110,8 @@ func readLocked(path string) (_ string, isHeld bool) {
 }
 
 // start starts a relay with a new file, whose first line is identity. The relay inherits the lock on the file.
-func (k *Keeper) start(identity string) error {
-	path, err := filepath.Abs(k.File)
+func (s *Supervisor) start(identity string) error {
+	path, err := filepath.Abs(s.File)
 	if err != nil {
 		return err
 	}
@@ -131,12 +131,12 @@ func (k *Keeper) start(identity string) error {
 		return err
 	}
 	relay := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{processName, k.Socket, path}, Dir: "/", Env: []string{"PATH=" + os.Getenv("PATH")},
+		Path: "/proc/self/exe", Args: []string{processName, s.Socket, path}, Dir: "/", Env: []string{"PATH=" + os.Getenv("PATH")},
 		ExtraFiles: []*os.File{file}, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
 	if err := relay.Start(); err != nil {
 		return err
 	}
-	k.children = append(k.children, relay.Process.Pid)
+	s.children = append(s.children, relay.Process.Pid)
 	return relay.Process.Release()
 }

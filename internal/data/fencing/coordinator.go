@@ -12,8 +12,8 @@ import (
 	"skep/store/swarmds"
 )
 
-// Keeper sends the orders to the paired machines, and stores their replies. All exported fields are required.
-type Keeper struct {
+// Coordinator sends the orders to the paired machines, and stores their replies. All exported fields are required.
+type Coordinator struct {
 	Store *store.Store
 	Ask   swarmds.Ask
 	Log   *slog.Logger
@@ -23,29 +23,29 @@ type Keeper struct {
 }
 
 // Run works until ctx is done. Only the leader runs it.
-func (k *Keeper) Run(ctx context.Context) error {
+func (co *Coordinator) Run(ctx context.Context) error {
 	swarmds.Runner{
-		Store:    k.Store,
+		Store:    co.Store,
 		Keys:     []store.Key{store.KindKey(store.KindTask), store.KindKey(store.KindNode)},
-		Concerns: k.concerns,
-		Follow:   k.follow,
+		Concerns: co.concerns,
+		Follow:   co.follow,
 	}.Run(ctx)
 	return nil
 }
 
-func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
-	k.anyMachine.Store(true)
-	m := &machine{Keeper: k, id: nodeID, wake: wake}
+func (co *Coordinator) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+	co.anyMachine.Store(true)
+	m := &machine{Coordinator: co, id: nodeID, wake: wake}
 	m.run(ctx)
 }
 
 // concerns reports whether a change can alter the machines or their orders.
-func (k *Keeper) concerns(c store.Change) bool {
+func (co *Coordinator) concerns(c store.Change) bool {
 	if n, isNode := cmp.Or(c.New, c.Old).(*api.Node); isNode {
 		// Pairing writes both halves together, and the swarmd is the one that is not listed.
-		return k.anyMachine.Load() || !pair.Listed(n)
+		return co.anyMachine.Load() || !pair.Listed(n)
 	}
-	if !k.anyMachine.Load() {
+	if !co.anyMachine.Load() {
 		return false
 	}
 	prev, _ := c.Old.(*api.Task)

@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-// leader runs the Keeper and the Revealer for a swarm whose task "new" awaits the files of "old".
+// leader runs the Coordinator and the Revealer for a swarm whose task "new" awaits the files of "old".
 type leader struct {
 	*swarm
 
@@ -37,7 +37,7 @@ func asLeader(t *testing.T, test func(*testing.T, *leader)) {
 		ctx, cancel := context.WithCancel(t.Context())
 		log := slog.New(slog.DiscardHandler)
 		var running sync.WaitGroup
-		running.Go(func() { _ = (&Keeper{Store: l.store, Ask: l.ask, Log: log}).Run(ctx) })
+		running.Go(func() { _ = (&Coordinator{Store: l.store, Ask: l.ask, Log: log}).Run(ctx) })
 		running.Go(func() { _ = (&Revealer{Store: l.store, Ask: l.ask, Log: log}).Run(ctx) })
 		defer running.Wait()
 		defer cancel()
@@ -157,7 +157,7 @@ func TestAnOverlapStartsClean(t *testing.T) {
 		l := &leader{swarm: newSwarm(t)}
 		l.add("old", func(t *api.Task) { state.SetOutgoing(t, true) })
 		l.add("new", prepared, toldToRun, files(state.FilesAwaited))
-		m := &machine{Keeper: &Keeper{Store: l.store, Ask: l.ask}, id: "a", dueSince: map[string]time.Time{}}
+		m := &machine{Coordinator: &Coordinator{Store: l.store, Ask: l.ask}, id: "a", dueSince: map[string]time.Time{}}
 		m.pass(t.Context())
 		l.expect(0, state.FilesNotNeeded)
 		if !slices.Equal(idsOf(Sources(l.store.Read(), l.task("new"))), []string{"old"}) || l.handOvers > 0 {
@@ -178,7 +178,7 @@ func TestANewLeaderStartsATaskWhoseMachineHasLostItsSwarmd(t *testing.T) {
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { _ = (&Keeper{Store: l.store, Ask: l.ask}).Run(ctx) })
+		running.Go(func() { _ = (&Coordinator{Store: l.store, Ask: l.ask}).Run(ctx) })
 		defer running.Wait()
 		defer cancel()
 		l.expect(time.Minute, state.FilesAwaited)

@@ -27,8 +27,8 @@ const (
 	changePause = 100 * time.Millisecond
 )
 
-// Keeper tells the paired nodes which names to reserve. All exported fields are required.
-type Keeper struct {
+// Coordinator tells the paired nodes which names to reserve. All exported fields are required.
+type Coordinator struct {
 	Store *store.Store
 	Ask   swarmds.Ask
 	Log   *slog.Logger
@@ -37,7 +37,7 @@ type Keeper struct {
 	nodes map[string]*node // by the engine's node ID
 }
 
-// node is what the Keeper knows about one machine.
+// node is what the Coordinator knows about one machine.
 type node struct {
 	// sending is held from reading the store until the reply, so that no list overtakes a newer one.
 	sending sync.Mutex
@@ -49,21 +49,21 @@ type node struct {
 }
 
 // Run works until ctx is done. Only the leader runs it.
-func (k *Keeper) Run(ctx context.Context) error {
-	k.mu.Lock()
-	k.nodes = nil // another manager may have led since
-	k.mu.Unlock()
+func (c *Coordinator) Run(ctx context.Context) error {
+	c.mu.Lock()
+	c.nodes = nil // another manager may have led since
+	c.mu.Unlock()
 	swarmds.Runner{
-		Store:       k.Store,
+		Store:       c.Store,
 		Keys:        []store.Key{store.KindKey(store.KindTask), store.KindKey(store.KindService), store.KindKey(store.KindNode)},
-		Concerns:    concernsKeeper,
+		Concerns:    concernsCoordinator,
 		ChangePause: changePause,
-		Follow:      k.follow,
+		Follow:      c.follow,
 	}.Run(ctx)
 	return nil
 }
 
-func concernsKeeper(c store.Change) bool {
+func concernsCoordinator(c store.Change) bool {
 	switch o := c.New.(type) {
 	case *api.Node:
 		return pair.EngineID(o) != "" // a paired swarmd
@@ -78,7 +78,7 @@ func concernsKeeper(c store.Change) bool {
 }
 
 // follow keeps one node up to date, until ctx is done.
-func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
+func (c *Coordinator) follow(ctx context.Context, nodeID string, wake <-chan struct{}) {
 	var due <-chan time.Time
 	for {
 		select {
@@ -87,9 +87,9 @@ func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}
 		case <-due:
 		case <-wake:
 		}
-		next, err := k.send(ctx, nodeID)
+		next, err := c.send(ctx, nodeID)
 		if err != nil {
-			k.Log.DebugContext(ctx, "failed to tell a node which container names to reserve", slog.String("node.id", nodeID), slog.Any("error", err))
+			c.Log.DebugContext(ctx, "failed to tell a node which container names to reserve", slog.String("node.id", nodeID), slog.Any("error", err))
 			next = retryInterval
 		}
 		due = nil
@@ -101,13 +101,13 @@ func (k *Keeper) follow(ctx context.Context, nodeID string, wake <-chan struct{}
 
 // Release brings the nodes up to date after the services of a stack were removed. It returns the names of those that may
 // still have a placeholder of that stack.
-func (k *Keeper) Release(ctx context.Context, stack string) (remaining []string) {
-	s := k.Store.Read()
+func (c *Coordinator) Release(ctx context.Context, stack string) (remaining []string) {
+	s := c.Store.Read()
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		if !m.Paired() {
 			continue
 		}
-		if _, err := k.send(ctx, m.Engine.GetId()); err != nil && k.node(m.Engine.GetId()).mayReserveFor(stack) {
+		if _, err := c.send(ctx, m.Engine.GetId()); err != nil && c.node(m.Engine.GetId()).mayReserveFor(stack) {
 			remaining = append(remaining, state.NodeName(m.Engine))
 		}
 	}
@@ -115,16 +115,16 @@ func (k *Keeper) Release(ctx context.Context, stack string) (remaining []string)
 	return remaining
 }
 
-func (k *Keeper) node(id string) *node {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.nodes == nil {
-		k.nodes = map[string]*node{}
+func (c *Coordinator) node(id string) *node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.nodes == nil {
+		c.nodes = map[string]*node{}
 	}
-	if k.nodes[id] == nil {
-		k.nodes[id] = &node{projects: map[string]bool{}}
+	if c.nodes[id] == nil {
+		c.nodes[id] = &node{projects: map[string]bool{}}
 	}
-	return k.nodes[id]
+	return c.nodes[id]
 }
 
 func (n *node) mayReserveFor(project string) bool {
@@ -134,11 +134,11 @@ func (n *node) mayReserveFor(project string) bool {
 }
 
 // send gives a node its list, unless it has that already. It returns when to renew the list, or 0 if it is empty.
-func (k *Keeper) send(ctx context.Context, nodeID string) (renewIn time.Duration, _ error) {
-	n := k.node(nodeID)
+func (c *Coordinator) send(ctx context.Context, nodeID string) (renewIn time.Duration, _ error) {
+	n := c.node(nodeID)
 	n.sending.Lock()
 	defer n.sending.Unlock()
-	s := k.Store.Read()
+	s := c.Store.Read()
 	engine, _ := s.Nodes.Get(nodeID)
 	m := pair.MachineOf(s.Nodes.Get, engine)
 	if engine == nil || !m.Paired() {
@@ -156,7 +156,7 @@ func (k *Keeper) send(ctx context.Context, nodeID string) (renewIn time.Duration
 	}
 	n.confirmed = nil
 	n.addProjects(list)
-	if err := k.ask(ctx, m, list); err != nil {
+	if err := c.ask(ctx, m, list); err != nil {
 		return 0, err
 	}
 	clear(n.projects)
@@ -171,10 +171,10 @@ func (n *node) addProjects(list *skep.NodeReserveNames) {
 	}
 }
 
-func (k *Keeper) ask(ctx context.Context, m pair.Machine, list *skep.NodeReserveNames) error {
+func (c *Coordinator) ask(ctx context.Context, m pair.Machine, list *skep.NodeReserveNames) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	_, err := k.Ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_ReserveNames{ReserveNames: list}})
+	_, err := c.Ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_ReserveNames{ReserveNames: list}})
 	if model.KindOf(err) == model.Unimplemented { // release 0.10.0 or earlier, which has no placeholders
 		return nil
 	}

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// listLifetime is how long a Holder follows a list that no leader renews.
+	// listLifetime is how long a Reserver follows a list that no leader renews.
 	listLifetime = 5 * reservednames.RenewInterval
 	passTimeout  = time.Minute
 )
 
-// Holder keeps the placeholders of one engine.
-type Holder struct {
+// Reserver keeps the placeholders of one engine.
+type Reserver struct {
 	docker func(context.Context) *client.Client
 	log    *slog.Logger
 
@@ -47,66 +47,66 @@ type receivedList struct {
 	at       time.Time
 }
 
-// NewHolder returns a Holder without a list. docker returns a client for one operation.
-func NewHolder(docker func(context.Context) *client.Client, log *slog.Logger) *Holder {
-	return &Holder{docker: docker, log: log, needed: make(chan struct{}, 1), foreign: map[string]placeholder{}}
+// NewReserver returns a Reserver without a list. docker returns a client for one operation.
+func NewReserver(docker func(context.Context) *client.Client, log *slog.Logger) *Reserver {
+	return &Reserver{docker: docker, log: log, needed: make(chan struct{}, 1), foreign: map[string]placeholder{}}
 }
 
 // Serve applies a list. After an error, a repeat may succeed.
-func (h *Holder) Serve(ctx context.Context, r *skep.NodeReserveNames) error {
+func (rs *Reserver) Serve(ctx context.Context, r *skep.NodeReserveNames) error {
 	list := &receivedList{wanted: placeholdersFor(r.GetReservations()), overlays: overlaysOf(r.GetReservations()), at: time.Now()}
-	h.latest.Store(list)
+	rs.latest.Store(list)
 	if len(list.wanted) > 0 {
 		select {
-		case h.needed <- struct{}{}:
+		case rs.needed <- struct{}{}:
 		default:
 		}
 	}
-	return h.apply(ctx)
+	return rs.apply(ctx)
 }
 
 // Close removes all placeholders, and ignores later lists.
-func (h *Holder) Close(ctx context.Context) error {
-	h.changing.Lock()
-	defer h.changing.Unlock()
-	h.closed = true
-	return RemoveAll(ctx, h.docker(ctx))
+func (rs *Reserver) Close(ctx context.Context) error {
+	rs.changing.Lock()
+	defer rs.changing.Unlock()
+	rs.closed = true
+	return RemoveAll(ctx, rs.docker(ctx))
 }
 
 // current returns the latest list, or nil if there is none or it has expired.
-func (h *Holder) current() *receivedList {
-	list := h.latest.Load()
+func (rs *Reserver) current() *receivedList {
+	list := rs.latest.Load()
 	if list == nil || time.Since(list.at) > listLifetime {
 		return nil
 	}
 	return list
 }
 
-func (h *Holder) apply(ctx context.Context) error {
-	h.changing.Lock()
-	defer h.changing.Unlock()
-	list := h.current()
-	if h.closed || list == nil {
+func (rs *Reserver) apply(ctx context.Context) error {
+	rs.changing.Lock()
+	defer rs.changing.Unlock()
+	list := rs.current()
+	if rs.closed || list == nil {
 		return nil
 	}
 	// An engine goes on with a cancelled creation, which the next pass would then miss.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), passTimeout)
 	defer cancel()
-	docker := h.docker(ctx)
-	return errors.Join(reconcile(ctx, docker, maps.Clone(list.wanted), h.foreign), removeStrayBridges(ctx, docker, list.overlays))
+	docker := rs.docker(ctx)
+	return errors.Join(reconcile(ctx, docker, maps.Clone(list.wanted), rs.foreign), removeStrayBridges(ctx, docker, list.overlays))
 }
 
 // Run applies the list again as soon as a name is free or a bridge appears, until ctx is done.
-func (h *Holder) Run(ctx context.Context) {
+func (rs *Reserver) Run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		return
-	case <-h.needed:
+	case <-rs.needed:
 	}
 	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: 5 * time.Second}
 	for {
-		err := h.followEvents(ctx, retry.Reset)
-		h.log.DebugContext(ctx, "failed to keep the placeholders of containers; retrying", slog.Any("error", err))
+		err := rs.followEvents(ctx, retry.Reset)
+		rs.log.DebugContext(ctx, "failed to keep the placeholders of containers; retrying", slog.Any("error", err))
 		if retry.Wait(ctx) != nil {
 			return
 		}
@@ -114,29 +114,29 @@ func (h *Holder) Run(ctx context.Context) {
 }
 
 // followEvents calls succeeded after each pass. It returns the first error.
-func (h *Holder) followEvents(ctx context.Context, succeeded func()) error {
+func (rs *Reserver) followEvents(ctx context.Context, succeeded func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	filters := client.Filters{}.Add("type", "container", "network").Add("event", "create", "destroy", "rename")
-	stream := h.docker(ctx).Events(ctx, client.EventsListOptions{Filters: filters})
+	stream := rs.docker(ctx).Events(ctx, client.EventsListOptions{Filters: filters})
 	for {
-		if err := h.apply(ctx); err != nil {
+		if err := rs.apply(ctx); err != nil {
 			return err
 		}
 		succeeded()
-		if err := h.awaitChange(stream); err != nil {
+		if err := rs.awaitChange(stream); err != nil {
 			return err
 		}
 	}
 }
 
-func (h *Holder) awaitChange(stream client.EventsResult) error {
+func (rs *Reserver) awaitChange(stream client.EventsResult) error {
 	for {
 		select {
 		case err := <-stream.Err:
 			return errors.Join(errors.New("the engine's events have ended"), err)
 		case event := <-stream.Messages:
-			if list := h.current(); list != nil && list.isAffectedBy(event) {
+			if list := rs.current(); list != nil && list.isAffectedBy(event) {
 				return nil
 			}
 		}

@@ -61,7 +61,7 @@ func (s *swarm) lead() {
 	s.stop()
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { _ = (&Keeper{Store: s.store, Ask: s.ask, Log: slog.New(slog.DiscardHandler)}).Run(ctx) })
+	running.Go(func() { _ = (&Coordinator{Store: s.store, Ask: s.ask, Log: slog.New(slog.DiscardHandler)}).Run(ctx) })
 	s.stop = func() { cancel(); running.Wait() }
 }
 

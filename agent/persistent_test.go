@@ -11,19 +11,19 @@ import (
 	"skep/api"
 )
 
-// keeper is an executor that can list its tasks.
-type keeper struct{ *fake.Executor }
+// persistentExecutor is an executor that can list its tasks.
+type persistentExecutor struct{ *fake.Executor }
 
-func (k keeper) Tasks() ([]string, error) { return k.Running(), nil }
+func (p persistentExecutor) Tasks() ([]string, error) { return p.Running(), nil }
 
-func (k keeper) Remove(_ context.Context, id string) error {
-	k.End(id, 137)
+func (p persistentExecutor) Remove(_ context.Context, id string) error {
+	p.End(id, 137)
 	return nil
 }
 
 func TestOrphansRemovedBeforeFirstSession(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		machine := keeper{fake.New(fake.Config{})}
+		machine := persistentExecutor{fake.New(fake.Config{})}
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1", assign("known"), assign("lost")))
 			return nil

@@ -2,9 +2,9 @@ package exec
 
 import "context"
 
-// Keeper is an Executor whose tasks outlive the agent. On startup the agent uses it to remove
+// Persistent is an Executor whose tasks outlive the agent. On startup the agent uses it to remove
 // tasks that are missing from its storage.
-type Keeper interface {
+type Persistent interface {
 	// Tasks returns the IDs of all tasks that have resources on this machine.
 	Tasks() ([]string, error)
 	// Remove kills a task and deletes its resources.

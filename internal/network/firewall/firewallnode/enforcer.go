@@ -65,7 +65,7 @@ type Conn interface {
 	Close() error
 }
 
-// Node is what a Keeper needs from swarmd.
+// Node is what an Enforcer needs from swarmd.
 type Node interface {
 	// Connect connects to a manager.
 	Connect() (Conn, error)
@@ -75,8 +75,8 @@ type Node interface {
 	SeedAddresses(context.Context) []string
 }
 
-// Keeper reports the machine's network to the leader, and keeps the table and the tunnels as the leader says.
-type Keeper struct {
+// Enforcer reports the machine's network to the leader, and keeps the table and the tunnels as the leader says.
+type Enforcer struct {
 	Node Node
 	// Engine is nil if swarmd has none.
 	Engine Engine
@@ -113,20 +113,20 @@ type engineRules struct {
 }
 
 // Run keeps the report and the table current until ctx is canceled. The table stays.
-func (k *Keeper) Run(ctx context.Context) {
-	defer k.explainWait(nil)
+func (e *Enforcer) Run(ctx context.Context) {
+	defer e.explainWait(nil)
 	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: maxRetry}
 	for {
-		err := k.follow(ctx, retry.Reset)
+		err := e.follow(ctx, retry.Reset)
 		if ctx.Err() != nil {
 			return
 		}
-		k.Log.DebugContext(ctx, "failed to get the firewall's rules", slog.Any("error", err))
+		e.Log.DebugContext(ctx, "failed to get the firewall's rules", slog.Any("error", err))
 		delay := retry.Next()
 		if status.Code(err) == codes.Unimplemented {
 			delay = oldLeaderRetry
 		}
-		k.withoutRules(ctx, err)
+		e.withoutRules(ctx, err)
 		select {
 		case <-ctx.Done():
 			return
@@ -136,18 +136,18 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // follow syncs over one connection until that fails.
-func (k *Keeper) follow(ctx context.Context, succeeded func()) error {
-	conn, err := k.Node.Connect()
+func (e *Enforcer) follow(ctx context.Context, succeeded func()) error {
+	conn, err := e.Node.Connect()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
 	leader := skep.NewHostNetworksClient(conn)
 	for {
-		k.mu.Lock()
-		err := k.sync(ctx, leader)
-		change := &skep.SyncHostRequest{Digest: k.rules.GetDigest()}
-		k.mu.Unlock()
+		e.mu.Lock()
+		err := e.sync(ctx, leader)
+		change := &skep.SyncHostRequest{Digest: e.rules.GetDigest()}
+		e.mu.Unlock()
 		if err != nil {
 			return err
 		}
@@ -165,11 +165,11 @@ func call(ctx context.Context, leader skep.HostNetworksClient, r *skep.SyncHostR
 }
 
 // sync reports and acts on the response, until the leader has the report that results.
-func (k *Keeper) sync(ctx context.Context, leader skep.HostNetworksClient) error {
-	k.inspectEngine(ctx)
+func (e *Enforcer) sync(ctx context.Context, leader skep.HostNetworksClient) error {
+	e.inspectEngine(ctx)
 	var sent *skep.SyncHostRequest
 	for range maxSteps {
-		request := &skep.SyncHostRequest{Host: k.report(ctx), Digest: k.rules.GetDigest()}
+		request := &skep.SyncHostRequest{Host: e.report(ctx), Digest: e.rules.GetDigest()}
 		if proto.Equal(request, sent) {
 			break
 		}
@@ -177,12 +177,12 @@ func (k *Keeper) sync(ctx context.Context, leader skep.HostNetworksClient) error
 		if err != nil {
 			return err
 		}
-		if rules.GetEnabled() != k.rules.GetEnabled() || !slices.Equal(rules.GetAdmitted(), k.rules.GetAdmitted()) {
-			k.Log.InfoContext(ctx, "the firewall has new rules", slog.String("admits", describeAdmitted(rules)))
+		if rules.GetEnabled() != e.rules.GetEnabled() || !slices.Equal(rules.GetAdmitted(), e.rules.GetAdmitted()) {
+			e.Log.InfoContext(ctx, "the firewall has new rules", slog.String("admits", describeAdmitted(rules)))
 		}
-		k.rules, k.elsewhereSince, sent = rules, time.Time{}, request
-		k.setProblem(ctx, k.apply(ctx))
-		k.Tunnel.Follow(ctx, rules.GetWireguard())
+		e.rules, e.elsewhereSince, sent = rules, time.Time{}, request
+		e.setProblem(ctx, e.apply(ctx))
+		e.Tunnel.Follow(ctx, rules.GetWireguard())
 	}
 	return nil
 }
@@ -199,121 +199,121 @@ func describeAdmitted(rules *skep.FirewallRules) string {
 	return strings.Join(rules.GetAdmitted(), " ")
 }
 
-func (k *Keeper) inspectEngine(ctx context.Context) {
-	if k.Engine == nil || time.Since(k.engine.inspectedAt) < inspectInterval {
+func (e *Enforcer) inspectEngine(ctx context.Context) {
+	if e.Engine == nil || time.Since(e.engine.inspectedAt) < inspectInterval {
 		return
 	}
-	faults, err := k.Engine.InspectRules(ctx)
+	faults, err := e.Engine.InspectRules(ctx)
 	if err != nil {
-		k.Log.DebugContext(ctx, "failed to read the Docker Engine's rules", slog.Any("error", err))
+		e.Log.DebugContext(ctx, "failed to read the Docker Engine's rules", slog.Any("error", err))
 	}
-	seen := engineRules{inspectedAt: time.Now(), hanging: faults.Hanging, forwardingOff: err == nil && k.Engine.ForwardingOff()}
+	seen := engineRules{inspectedAt: time.Now(), hanging: faults.Hanging, forwardingOff: err == nil && e.Engine.ForwardingOff()}
 	if faults.Missing {
-		seen.misses = k.engine.misses + 1
+		seen.misses = e.engine.misses + 1
 	}
 	if faults.ForwardDropped {
-		seen.drops = k.engine.drops + 1
+		seen.drops = e.engine.drops + 1
 	}
-	k.engine = seen
+	e.engine = seen
 }
 
-func (k *Keeper) report(ctx context.Context) *skep.HostNetwork {
-	r := &skep.HostNetwork{FirewallProblem: k.problem, EngineRulesMissing: k.engine.misses > 1, ForwardingOff: k.engine.forwardingOff}
-	r.Wireguard, r.ForwardDropped = k.Tunnel.Report(), k.engine.drops > 1
-	own := k.addresses
-	if k.Engine == nil {
-		own = k.Node.SeedAddresses(ctx)
+func (e *Enforcer) report(ctx context.Context) *skep.HostNetwork {
+	r := &skep.HostNetwork{FirewallProblem: e.problem, EngineRulesMissing: e.engine.misses > 1, ForwardingOff: e.engine.forwardingOff}
+	r.Wireguard, r.ForwardDropped = e.Tunnel.Report(), e.engine.drops > 1
+	own := e.addresses
+	if e.Engine == nil {
+		own = e.Node.SeedAddresses(ctx)
 	} else {
 		r.Routes, r.PublicAddress = Routes(), publicAddress(own)
-		k.backend = k.Engine.Backend()
-		r.FirewallBackend = k.backend
+		e.backend = e.Engine.Backend()
+		r.FirewallBackend = e.backend
 	}
 	if own = canonical(own); len(own) == 0 {
 		return r
 	}
-	r.Addresses = canonical(append(own, sourcesTowards(k.rules.GetAdmitted())...))
-	if k.engineID != "" {
-		r.EngineNodeIds = []string{k.engineID}
+	r.Addresses = canonical(append(own, sourcesTowards(e.rules.GetAdmitted())...))
+	if e.engineID != "" {
+		r.EngineNodeIds = []string{e.engineID}
 	}
 	return r
 }
 
-func (k *Keeper) apply(ctx context.Context) error {
+func (e *Enforcer) apply(ctx context.Context) error {
 	switch {
-	case k.Table == nil && k.rules.GetEnabled():
+	case e.Table == nil && e.rules.GetEnabled():
 		return errors.New("its swarmd runs without --firewall-file, which the packaged systemd unit sets")
-	case k.Table == nil:
+	case e.Table == nil:
 		return nil
-	case !k.rules.GetEnabled():
-		return k.Table.Remove()
-	case k.Tunnel.Retired(): // the report tells the leader that no later join has to wait for this machine
-		return errors.Join(errors.New("the package of Skep is being removed"), k.Table.Remove())
+	case !e.rules.GetEnabled():
+		return e.Table.Remove()
+	case e.Tunnel.Retired(): // the report tells the leader that no later join has to wait for this machine
+		return errors.Join(errors.New("the package of Skep is being removed"), e.Table.Remove())
 	}
-	script, err := scriptOf(k.rules, k.engine.hanging)
+	script, err := scriptOf(e.rules, e.engine.hanging)
 	if err != nil {
-		return errors.Join(err, k.Table.Remove())
+		return errors.Join(err, e.Table.Remove())
 	}
-	return k.Table.set(ctx, script)
+	return e.Table.set(ctx, script)
 }
 
 // setProblem keeps the outcome of a change to the table for the next report, and logs a new failure.
-func (k *Keeper) setProblem(ctx context.Context, err error) {
+func (e *Enforcer) setProblem(ctx context.Context, err error) {
 	problem := firewall.Problem(err)
-	if problem != "" && problem != k.problem && ctx.Err() == nil {
-		k.Log.WarnContext(ctx, "failed to update the firewall", slog.String("error", problem))
+	if problem != "" && problem != e.problem && ctx.Err() == nil {
+		e.Log.WarnContext(ctx, "failed to update the firewall", slog.String("error", problem))
 	}
-	k.problem = problem
+	e.problem = problem
 }
 
 // withoutRules decides what becomes of the table while no leader sends rules. An outage of the managers opens nothing.
-func (k *Keeper) withoutRules(ctx context.Context, cause error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.Table == nil {
+func (e *Enforcer) withoutRules(ctx context.Context, cause error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.Table == nil {
 		return
 	}
 	if status.Code(cause) == codes.Unimplemented {
-		k.rules = nil
-		k.setProblem(ctx, k.Table.Remove())
-		k.Tunnel.Withdraw(ctx)
+		e.rules = nil
+		e.setProblem(ctx, e.Table.Remove())
+		e.Tunnel.Withdraw(ctx)
 		return
 	}
-	if k.Table.script == "" {
+	if e.Table.script == "" {
 		return
 	}
-	if k.engineHasLeft(ctx) {
-		k.setProblem(ctx, k.Table.Remove())
+	if e.engineHasLeft(ctx) {
+		e.setProblem(ctx, e.Table.Remove())
 		return
 	}
-	k.setProblem(ctx, k.Table.keep(ctx))
+	e.setProblem(ctx, e.Table.keep(ctx))
 }
 
 // engineHasLeft reports whether the engine has long followed only managers that swarmd does not know, as after a takeover
 // was reverted while this swarmd was away.
-func (k *Keeper) engineHasLeft(ctx context.Context) bool {
-	if k.Engine == nil {
+func (e *Enforcer) engineHasLeft(ctx context.Context) bool {
+	if e.Engine == nil {
 		return false
 	}
-	followed, _ := k.Engine.Managers(ctx) // an engine that does not answer follows none
-	known := k.Node.Managers()
+	followed, _ := e.Engine.Managers(ctx) // an engine that does not answer follows none
+	known := e.Node.Managers()
 	if len(followed) == 0 || slices.ContainsFunc(followed, func(addr string) bool { return slices.Contains(known, addr) }) {
-		k.elsewhereSince = time.Time{}
+		e.elsewhereSince = time.Time{}
 		return false
 	}
-	if k.elsewhereSince.IsZero() {
-		k.elsewhereSince = time.Now()
+	if e.elsewhereSince.IsZero() {
+		e.elsewhereSince = time.Now()
 	}
-	return time.Since(k.elsewhereSince) >= leftAfter
+	return time.Since(e.elsewhereSince) >= leftAfter
 }
 
 // Joined records the node ID and the addresses of the engine, and reports at once if they or its backend are new.
-func (k *Keeper) Joined(ctx context.Context, conn grpc.ClientConnInterface, nodeID string, addresses ...string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (e *Enforcer) Joined(ctx context.Context, conn grpc.ClientConnInterface, nodeID string, addresses ...string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	addresses = canonical(addresses)
-	if nodeID == k.engineID && slices.Equal(addresses, k.addresses) && k.backend == k.Engine.Backend() {
+	if nodeID == e.engineID && slices.Equal(addresses, e.addresses) && e.backend == e.Engine.Backend() {
 		return
 	}
-	k.engineID, k.addresses, k.waitingSince = nodeID, addresses, time.Time{}
-	_ = k.sync(ctx, skep.NewHostNetworksClient(conn)) // Run repeats it
+	e.engineID, e.addresses, e.waitingSince = nodeID, addresses, time.Time{}
+	_ = e.sync(ctx, skep.NewHostNetworksClient(conn)) // Run repeats it
 }
