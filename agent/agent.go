@@ -77,10 +77,10 @@ const (
 
 // Agent runs the tasks that the managers assign to this node. Create one with New.
 type Agent struct {
-	cfg     Config
-	worker  *worker
-	refresh chan struct{}
-	resumed chan struct{} // closed once the worker has loaded its stored tasks
+	cfg        Config
+	supervisor *supervisor
+	refresh    chan struct{}
+	resumed    chan struct{} // closed once the supervisor has loaded its stored tasks
 
 	// State carried from one session to the next. Sessions never overlap, so it needs no lock.
 	sessionID string
@@ -117,7 +117,7 @@ func New(cfg Config) (*Agent, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	a := &Agent{cfg: cfg, timeout: rpcTimeout, refresh: make(chan struct{}, 1), resumed: make(chan struct{})}
-	a.worker = newWorker(cfg, a.Refresh)
+	a.supervisor = newSupervisor(cfg, a.Refresh)
 	return a, nil
 }
 
@@ -127,30 +127,30 @@ func (a *Agent) Run(ctx context.Context) error {
 	taskCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group, writer sync.WaitGroup
 	defer func() { cancel(); group.Wait() }()
-	a.worker.spawn = func(f func(context.Context)) { group.Go(func() { f(taskCtx) }) }
+	a.supervisor.spawn = func(f func(context.Context)) { group.Go(func() { f(taskCtx) }) }
 	description, err := a.describe(ctx)
 	if err != nil {
 		// Stored tasks must be adopted even without a description.
 		a.cfg.Log.Warn("failed to describe the node, will retry", "node.id", a.cfg.NodeID, "error", err)
-		a.worker.deps.setNode(template.NodeOf(a.cfg.NodeID, &api.NodeDescription{Hostname: a.cfg.Hostname}))
+		a.supervisor.deps.setNode(template.NodeOf(a.cfg.NodeID, &api.NodeDescription{Hostname: a.cfg.Hostname}))
 	}
-	err = a.worker.resume()
+	err = a.supervisor.resume()
 	close(a.resumed)
 	if err != nil {
 		return fmt.Errorf("resume tasks: %w", err)
 	}
 	writerCtx, endWriter := context.WithCancel(context.WithoutCancel(ctx))
 	defer endWriter()
-	writer.Go(func() { a.worker.journal.run(writerCtx) })
+	writer.Go(func() { a.supervisor.journal.run(writerCtx) })
 
-	a.worker.removeUnknown(ctx)
+	a.supervisor.removeUnknown(ctx)
 	a.runSessions(ctx, description)
 
 	cancel()
 	group.Wait()
 	endWriter()
 	writer.Wait()
-	if err := a.worker.journal.write(); err != nil {
+	if err := a.supervisor.journal.write(); err != nil {
 		return fmt.Errorf("stop the agent: %w", err)
 	}
 	return nil
@@ -160,13 +160,13 @@ func (a *Agent) Run(ctx context.Context) error {
 // that remain when ctx is done are killed. Run must be running.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.awaitTasks(ctx)
-	if err := a.worker.leave(ctx); err != nil {
+	if err := a.supervisor.leave(ctx); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
 	return nil
 }
 
-// awaitTasks waits until the worker has loaded its stored tasks.
+// awaitTasks waits until the supervisor has loaded its stored tasks.
 func (a *Agent) awaitTasks(ctx context.Context) {
 	select {
 	case <-a.resumed:
@@ -177,9 +177,9 @@ func (a *Agent) awaitTasks(ctx context.Context) {
 // Controller returns the controller of one of the node's tasks, or nil. The agent remains in charge
 // of the task's life cycle.
 func (a *Agent) Controller(taskID string) exec.Controller {
-	a.worker.mu.Lock()
-	defer a.worker.mu.Unlock()
-	if e := a.worker.tasks[taskID]; e != nil && e.runner != nil {
+	a.supervisor.mu.Lock()
+	defer a.supervisor.mu.Unlock()
+	if e := a.supervisor.tasks[taskID]; e != nil && e.runner != nil {
 		return e.runner.controller
 	}
 	return nil
@@ -353,8 +353,8 @@ func (a *Agent) describe(ctx context.Context) (*api.NodeDescription, error) {
 		description.TlsInfo = a.cfg.TLSInfo()
 	}
 	description.Fips = a.cfg.FIPS
-	description.CsiInfo = append(slices.Clip(description.GetCsiInfo()), a.worker.volumes.Describe(ctx)...)
-	a.worker.deps.setNode(template.NodeOf(a.cfg.NodeID, description))
+	description.CsiInfo = append(slices.Clip(description.GetCsiInfo()), a.supervisor.volumes.Describe(ctx)...)
+	a.supervisor.deps.setNode(template.NodeOf(a.cfg.NodeID, description))
 	return description, nil
 }
 

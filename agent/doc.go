@@ -7,7 +7,7 @@
 //   - There is one session at a time. Its message stream, heartbeats, assignments,
 //     status reports and log subscriptions fail together. The agent reconnects
 //     with a backoff of up to 8 s, divided by the number of managers.
-//   - The worker stores each task before starting it and keeps the record until
+//   - The supervisor stores each task before starting it and keeps the record until
 //     the task is removed. Secrets and configs are held in memory only.
 //   - Each task has one goroutine, a taskRunner, driven by exec.Next.
 //   - Package csi mounts cluster volumes. Tasks wait for the volumes they need.

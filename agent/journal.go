@@ -10,7 +10,7 @@ import (
 // writeRetryDelay is the delay after a failed storage write.
 const writeRetryDelay = time.Second
 
-// journal persists the worker's state in batches. Tasks marked during one write share the next.
+// journal persists the supervisor's state in batches. Tasks marked during one write share the next.
 type journal struct {
 	storage Storage
 	// record returns the record to store, or false to delete it. It includes Record.Task only if

@@ -82,7 +82,7 @@ func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMes
 	lines, read := make(chan *api.LogMessage, logReadAhead), error(nil)
 	reader.Go(func() {
 		defer close(lines)
-		read = s.agent.worker.readLogs(ctx, subscription, func(line *api.LogMessage) error {
+		read = s.agent.supervisor.readLogs(ctx, subscription, func(line *api.LogMessage) error {
 			line.Context.NodeId = s.agent.cfg.NodeID
 			select {
 			case lines <- line:
@@ -151,7 +151,7 @@ func batchLines(line *api.LogMessage, lines <-chan *api.LogMessage) []*api.LogMe
 
 // readLogs sends the output of the selected tasks, in order per task. With Follow it also picks up
 // new tasks, until ctx is done or all tasks selected by ID have exited.
-func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMessage, send func(*api.LogMessage) error) error {
+func (s *supervisor) readLogs(ctx context.Context, subscription *api.SubscriptionMessage, send func(*api.LogMessage) error) error {
 	options, err := logOptions(subscription.GetOptions())
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMes
 	var group errgroup.Group // no shared context: one failing task must not cancel the others
 	reading := make(map[*taskRunner]bool)
 	for {
-		selected, changed := w.selected(selector)
+		selected, changed := s.selected(selector)
 		for m, task := range selected {
 			if !reading[m] {
 				taskOptions := options
@@ -187,11 +187,11 @@ func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMes
 
 // selected returns the started tasks that match selector, and a channel that is closed when that
 // set may have changed.
-func (w *worker) selected(selector *api.LogSelector) (map[*taskRunner]*api.Task, <-chan struct{}) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (s *supervisor) selected(selector *api.LogSelector) (map[*taskRunner]*api.Task, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	found := make(map[*taskRunner]*api.Task)
-	for id, e := range w.tasks {
+	for id, e := range s.tasks {
 		if e.runner == nil || e.status().GetState() < api.TaskState_STARTING {
 			continue
 		}
@@ -200,7 +200,7 @@ func (w *worker) selected(selector *api.LogSelector) (map[*taskRunner]*api.Task,
 			found[e.runner] = e.task
 		}
 	}
-	return found, w.changed
+	return found, s.changed
 }
 
 // readTask sends one task's output, with a notice wherever some is missing.

@@ -24,7 +24,7 @@ const (
 	terminateAndRemove
 )
 
-// taskRunner drives one task by calling exec.Next in a loop. The worker may update it concurrently
+// taskRunner drives one task by calling exec.Next in a loop. The supervisor may update it concurrently
 // with run.
 type taskRunner struct {
 	id         string

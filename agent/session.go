@@ -68,7 +68,7 @@ func (a *Agent) runSession(parent context.Context, l *managerConn, description *
 		return true, err
 	}
 
-	a.worker.volumes.Registered()
+	a.supervisor.volumes.Registered()
 	group.Go(func() error { return s.listen(ctx, messages) })
 	group.Go(func() error { return s.assignments(ctx) })
 	group.Go(func() error { return s.report(ctx) })
@@ -194,7 +194,7 @@ var errGap = errors.New("a message is missing")
 func (s *session) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // the stream is still open after a gap
-	last := s.agent.worker.holding()
+	last := s.agent.supervisor.holding()
 	if last != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, model.HoldingMetadata, last)
 	}
@@ -211,7 +211,7 @@ func (s *session) follow(ctx context.Context) error {
 		if !complete && message.GetAppliesTo() != last {
 			return errGap
 		}
-		if err := s.agent.worker.assign(ctx, assignment{complete, message.GetChanges()}); err != nil {
+		if err := s.agent.supervisor.assign(ctx, assignment{complete, message.GetChanges()}); err != nil {
 			return err
 		}
 		last = message.GetResultsIn()
@@ -234,7 +234,7 @@ func (s *session) followTasks(ctx context.Context) error {
 		for _, task := range message.GetTasks() {
 			all.changes = append(all.changes, &api.AssignmentChange{Assignment: &api.Assignment{Item: &api.Assignment_Task{Task: task}}})
 		}
-		if err := s.agent.worker.assign(ctx, all); err != nil {
+		if err := s.agent.supervisor.assign(ctx, all); err != nil {
 			return err
 		}
 	}
@@ -247,17 +247,17 @@ func (s *session) report(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-s.agent.worker.outbox.ready:
+		case <-s.agent.supervisor.outbox.ready:
 		}
-		updates := s.agent.worker.outbox.take()
+		updates := s.agent.supervisor.outbox.take()
 		if len(updates) == 0 {
 			continue
 		}
 		_, err := s.client.UpdateTaskStatus(ctx, &api.UpdateTaskStatusRequest{SessionId: s.id, Updates: updates})
 		if err != nil {
-			s.agent.worker.outbox.requeue(updates)
+			s.agent.supervisor.outbox.requeue(updates)
 			return fmt.Errorf("report statuses: %w", err)
 		}
-		s.agent.worker.outbox.sent()
+		s.agent.supervisor.outbox.sent()
 	}
 }

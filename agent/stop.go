@@ -17,29 +17,29 @@ const reportLimit = 2 * time.Second
 // removed. Run must be running.
 func (a *Agent) StopTasks(ctx context.Context) error {
 	a.awaitTasks(ctx)
-	if !a.worker.stop(ctx) {
+	if !a.supervisor.stop(ctx) {
 		return a.Leave(ctx) // ctx is done, so this kills the tasks
 	}
 	limit, cancel := context.WithTimeout(ctx, reportLimit)
 	defer cancel()
-	if !a.worker.outbox.drained(limit) {
+	if !a.supervisor.outbox.drained(limit) {
 		return fmt.Errorf("report stopped tasks to the managers: %w", context.Cause(limit))
 	}
 	return nil
 }
 
 // stop shuts down all tasks and waits for them. It returns false if ctx is done first.
-func (w *worker) stop(ctx context.Context) bool {
-	w.mu.Lock()
-	w.closed = true
-	for _, e := range w.tasks {
+func (s *supervisor) stop(ctx context.Context) bool {
+	s.mu.Lock()
+	s.closed = true
+	for _, e := range s.tasks {
 		if e.runner != nil && !e.gone {
 			e.runner.shutDown()
 		}
 	}
-	w.mu.Unlock()
-	return w.waitUntil(ctx, func() bool {
-		for _, e := range w.tasks {
+	s.mu.Unlock()
+	return s.waitUntil(ctx, func() bool {
+		for _, e := range s.tasks {
 			if e.runner != nil && (e.gone || !model.Terminal(e.status().GetState())) {
 				return false
 			}

@@ -20,10 +20,10 @@ func (d taskDependencies) Volume(id string) (string, error) {
 }
 
 // retryNow wakes all tasks that are waiting to retry.
-func (w *worker) retryNow() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, e := range w.tasks {
+func (s *supervisor) retryNow() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.tasks {
 		if e.runner != nil {
 			e.runner.retryNow()
 		}
@@ -31,10 +31,10 @@ func (w *worker) retryNow() {
 }
 
 // hasVolume reports whether a task uses the volume. Tasks still waiting for it do not count.
-func (w *worker) hasVolume(id string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, e := range w.tasks {
+func (s *supervisor) hasVolume(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.tasks {
 		if state := e.status().GetState(); state >= api.TaskState_READY && model.UsesVolume(e.task, state, id) {
 			return true
 		}
@@ -45,13 +45,13 @@ func (w *worker) hasVolume(id string) bool {
 // keptVolumes returns the volumes of the local tasks that keep running under a complete
 // assignment. The managers shut down the tasks of a lost node, so these volumes cannot have been
 // detached in the meantime.
-func (w *worker) keptVolumes(changes []*api.AssignmentChange) map[string]bool {
+func (s *supervisor) keptVolumes(changes []*api.AssignmentChange) map[string]bool {
 	kept := make(map[string]bool)
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, change := range changes {
 		task := change.GetAssignment().GetTask()
-		e := w.tasks[task.GetId()]
+		e := s.tasks[task.GetId()]
 		if e == nil || e.gone || model.Terminal(e.status().GetState()) || !model.Wanted(task.GetDesiredState()) {
 			continue
 		}
@@ -69,10 +69,10 @@ func (s *session) reportVolumes(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-s.agent.worker.volumes.UnmountedReady():
+		case <-s.agent.supervisor.volumes.UnmountedReady():
 		}
 		request := &api.UpdateVolumeStatusRequest{SessionId: s.id}
-		for _, id := range s.agent.worker.volumes.TakeUnmounted() {
+		for _, id := range s.agent.supervisor.volumes.TakeUnmounted() {
 			request.Updates = append(request.Updates, &api.UpdateVolumeStatusRequest_VolumeStatusUpdate{Id: id, Unpublished: true})
 		}
 		if len(request.Updates) == 0 {

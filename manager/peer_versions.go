@@ -21,7 +21,7 @@ type peerVersions struct {
 	byNode map[string]string
 }
 
-// set stores a version, and reports whether it is news.
+// set stores a version, and reports whether it has changed.
 func (p *peerVersions) set(nodeID, version string) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -51,8 +51,8 @@ func QuorumWithout(members []*api.RaftMember, leaving ...uint64) Quorum {
 	return q
 }
 
-// Holds reports whether a majority of the remaining voters is reachable.
-func (q Quorum) Holds() bool { return q.Left > 0 && q.Reachable >= q.Left/2+1 }
+// HasMajority reports whether a majority of the remaining voters is reachable.
+func (q Quorum) HasMajority() bool { return q.Left > 0 && q.Reachable >= q.Left/2+1 }
 
 // CheckDemotion returns a Precondition error if n is the last manager or demoting it would lose
 // quorum, and NotFound if n is not a raft member. Learners and managers that are already being
@@ -79,7 +79,7 @@ func CheckDemotion(n *api.Node, members []*api.RaftMember, learners []uint64, ma
 	}
 	q := QuorumWithout(members, leaving...)
 	switch {
-	case q.Holds():
+	case q.HasMajority():
 		return nil
 	case q.Left == 0:
 		return Errorf(Precondition, "attempting to demote the last manager of the swarm: the others are being demoted (%d) or still catching up (%d); promote another node, or wait for one to catch up", others, len(learners))

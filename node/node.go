@@ -79,7 +79,7 @@ type node struct {
 	pairing  *pairer
 	agent    *agent.Agent
 	tunnels  *nodelinknode.Responder
-	backups  *backupnode.Worker
+	backups  *backupnode.Runner
 	parts    *engineParts                // nil without Config.Engine
 	guard    *fencingnode.Guard          // likewise
 	names    *reservednamesnode.Reserver // likewise
@@ -146,7 +146,7 @@ func (n *node) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer n.socket.listener.Close()
-	defer n.startBackupWorker(ctx)()
+	defer n.startBackupRunner(ctx)()
 	defer n.keepTunnels(ctx)()
 	n.starting.Store(new("swarmd is starting"))
 	stopHTTP, err := n.startHTTP(ctx)

@@ -110,12 +110,12 @@ type fence struct {
 	// conflicts holds, by peer, watermarks for this member that are ahead of own.
 	reported  map[uint64]bool
 	conflicts map[uint64]watermark
-	held      []heldMessage
+	deferred  []deferredMessage
 	unsent    bool // there are new watermarks to broadcast
 }
 
-// heldMessage is a message deferred until the fence opens.
-type heldMessage struct {
+// deferredMessage is a message deferred until the fence opens.
+type deferredMessage struct {
 	*raftpb.Message
 	at int // arrival tick
 }
@@ -251,8 +251,8 @@ func (l *loop) checkFence() error {
 	if l.fence.open || !l.isLeader() && !l.fence.hasQuorum(members, l.id) {
 		return nil
 	}
-	waiting := l.fence.held
-	l.fence.open, l.fence.held, l.fence.reported = true, nil, nil
+	waiting := l.fence.deferred
+	l.fence.open, l.fence.deferred, l.fence.reported = true, nil, nil
 	for _, m := range waiting {
 		if l.ticks-m.at > l.electionTicks() {
 			continue // the request has timed out
@@ -283,9 +283,9 @@ func (f *fence) hasQuorum(members *membership, id uint64) bool {
 	return reported >= voters/2
 }
 
-// hold defers election messages while the fence is closed, keeping the latest one from
+// deferElectionMessage defers election messages while the fence is closed, keeping the latest one from
 // each sender. It reports whether m was deferred.
-func (l *loop) hold(m *raftpb.Message) bool {
+func (l *loop) deferElectionMessage(m *raftpb.Message) bool {
 	if l.fence.open {
 		return false
 	}
@@ -294,8 +294,8 @@ func (l *loop) hold(m *raftpb.Message) bool {
 	default:
 		return false
 	}
-	l.fence.held = slices.DeleteFunc(l.fence.held, func(h heldMessage) bool { return h.GetFrom() == m.GetFrom() })
-	l.fence.held = append(l.fence.held, heldMessage{m, l.ticks})
+	l.fence.deferred = slices.DeleteFunc(l.fence.deferred, func(h deferredMessage) bool { return h.GetFrom() == m.GetFrom() })
+	l.fence.deferred = append(l.fence.deferred, deferredMessage{m, l.ticks})
 	return true
 }
 

@@ -153,7 +153,7 @@ func (l *loop) stepMessage(m *raftpb.Message) error {
 	if err := l.checkRollback(m); err != nil {
 		return err
 	}
-	if l.hold(m) || l.failover.fromFailedLeader(m) {
+	if l.deferElectionMessage(m) || l.failover.fromFailedLeader(m) {
 		return nil
 	}
 	l.recordVote(m)

@@ -73,7 +73,7 @@ func newLocalDeploy(ctx context.Context, a *command.App, s deployclient.Submissi
 
 func newLocalRun(a *command.App, r *deployclient.Request, files deploy.Files, record *skep.StackDeploy, recorded *skep.ApplyStackResponse) *localRun {
 	record.Revision, record.Restores = recorded.GetRecorded(), r.Restores()
-	run := deploy.Resume(record, files, deploy.Takeover{Unrecorded: recorded})
+	run := deploy.Resume(record, files, deploy.Resumption{Unrecorded: recorded})
 	return &localRun{Run: run, App: a, request: r, record: record, written: map[string]*api.ServiceSpec{}}
 }
 

@@ -35,7 +35,7 @@ func (mv *Mover) Loop() loop.Any {
 		Tracker:      &mv.tracker,
 		Phase:        func(m *skep.VolumeMove) string { return m.Phase.String() },
 		Ended:        ended,
-		HoldsTasks:   func(m *skep.VolumeMove) bool { return len(m.HeldServices) > 0 },
+		BlocksTasks:  func(m *skep.VolumeMove) bool { return len(m.HeldServices) > 0 },
 		Needs:        needs,
 		End:          end,
 		Unstage:      func(m *skep.VolumeMove) { m.Staged = false },

@@ -150,10 +150,10 @@ func (h HostSettings) Check() error {
 	return nil
 }
 
-// HasHostSettings reports whether a task needs swarmd to exchange its container.
+// HasHostSettings reports whether a task needs swarmd to recreate its container.
 func HasHostSettings(spec *api.TaskSpec) bool { return HostSettingsText(spec) != "" }
 
-// OnlyExposes reports whether h has no other setting than Expose. A service has that if it needs the exchange only to
+// OnlyExposes reports whether h has no other setting than Expose. A service has that if it needs the recreation only to
 // get several host ports for one port of its container.
 func (h HostSettings) OnlyExposes() bool {
 	exposes := len(h.Expose) > 0
@@ -180,7 +180,7 @@ func HostSettingsOf(spec *api.TaskSpec) (h HostSettings) {
 }
 
 // PlaceholderSysctl accompanies HostSettingsLabel. No kernel has it, so the container that an engine creates from
-// the spec cannot start, whichever manager leads. Only the exchange removes it.
+// the spec cannot start, whichever manager leads. Only the recreation removes it.
 const PlaceholderSysctl = "skep.needs-host-settings"
 
 // SetHostSettings stores h in c, or removes the settings if h has none.

@@ -2,23 +2,23 @@ package state
 
 import "skep/api"
 
-// AwaitingExchange is the status message of a task with host settings whose engine has created its placeholder. The
-// task stays PREPARING until swarmd has exchanged that, so READY means for every task that it can start at once.
-const AwaitingExchange = "waiting for swarmd to apply its host settings"
+// AwaitingHostSettings is the status message of a task with host settings whose engine has created its placeholder. The
+// task stays PREPARING until swarmd has recreated that, so READY means for every task that it can start at once.
+const AwaitingHostSettings = "waiting for swarmd to apply its host settings"
 
-// AwaitsExchange reports whether t has that status.
-func AwaitsExchange(t *api.Task) bool {
-	return t.GetStatus().GetState() == api.TaskState_PREPARING && t.GetStatus().GetMessage() == AwaitingExchange
+// AwaitsHostSettings reports whether t has that status.
+func AwaitsHostSettings(t *api.Task) bool {
+	return t.GetStatus().GetState() == api.TaskState_PREPARING && t.GetStatus().GetMessage() == AwaitingHostSettings
 }
 
-// HeldForHost reports whether t has host settings, and its engine must not start it yet.
-func HeldForHost(t *api.Task) bool {
+// BlockedByHostSettings reports whether t has host settings, and its engine must not start it yet.
+func BlockedByHostSettings(t *api.Task) bool {
 	return HasHostSettings(t.GetSpec()) && label(t, HostAppliedLabel) == ""
 }
 
 // BlockedOnHost reports whether such a task lacks something, which the error in its status names.
 func BlockedOnHost(t *api.Task) bool {
-	return HeldForHost(t) && t.GetStatus().GetState() <= api.TaskState_READY && t.GetStatus().GetErr() != ""
+	return BlockedByHostSettings(t) && t.GetStatus().GetState() <= api.TaskState_READY && t.GetStatus().GetErr() != ""
 }
 
 // SetHostApplied lets the engine of t start it.

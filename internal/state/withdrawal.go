@@ -51,8 +51,8 @@ func SetWithdrawn(t *api.Task, at time.Time) { setLabel(t, WithdrawnLabel, forma
 // SetReleased ends the withdrawal of t, so that its node is told to stop it.
 func SetReleased(t *api.Task) { setLabel(t, WithdrawnLabel, "") }
 
-// HeldForSwarmd reports whether the engine of t must not start it before swarmd has worked on its container.
-func HeldForSwarmd(t *api.Task) bool { return HeldForHost(t) || AwaitsFiles(t) }
+// BlockedBySwarmd reports whether the engine of t must not start it before swarmd has worked on its container.
+func BlockedBySwarmd(t *api.Task) bool { return BlockedByHostSettings(t) || AwaitsFiles(t) }
 
 // DesiredOnNode returns the desired state that the node of t is told.
 func DesiredOnNode(t *api.Task) api.TaskState {
@@ -62,7 +62,7 @@ func DesiredOnNode(t *api.Task) api.TaskState {
 	if Withdrawn(t) {
 		return api.TaskState_RUNNING
 	}
-	if t.GetDesiredState() <= api.TaskState_COMPLETE && HeldForSwarmd(t) {
+	if t.GetDesiredState() <= api.TaskState_COMPLETE && BlockedBySwarmd(t) {
 		return min(t.GetDesiredState(), api.TaskState_READY)
 	}
 	return t.GetDesiredState()

@@ -44,7 +44,7 @@ func AffectsAssignments(c store.Change) bool {
 // An engine that reconnects and finds other labels on a task stops waiting for its health check.
 func asSent(t *api.Task) *api.Task {
 	stopIsWithheld := state.Withdrawn(t) || state.InDirectStop(t)
-	if !stopIsWithheld && !state.HasStartLabels(t) && !state.HeldForSwarmd(t) {
+	if !stopIsWithheld && !state.HasStartLabels(t) && !state.BlockedBySwarmd(t) {
 		return t
 	}
 	sent := model.Shallow(t)

@@ -6,19 +6,19 @@ import (
 	"skep/store"
 )
 
-// Held returns the tasks, by ID, that await their folders. The caller has them checked, and then calls Sync. The map
+// Blocked returns the tasks, by ID, that await their folders. The caller has them checked, and then calls Sync. The map
 // belongs to the set and is valid until the next call.
-func (s *Set) Held() map[string]*api.Task { return s.held }
+func (s *Set) Blocked() map[string]*api.Task { return s.blocked }
 
-// holdForFolders adds task to the held ones if it awaits its folders, and reports whether it does.
-func (s *Set) holdForFolders(snapshot *store.Snapshot, task *api.Task) bool {
+// blockForFolders adds task to the blocked ones if it awaits its folders, and reports whether it does.
+func (s *Set) blockForFolders(snapshot *store.Snapshot, task *api.Task) bool {
 	if s.AwaitsFolders == nil || !s.AwaitsFolders(snapshot, task) {
 		return false
 	}
-	if s.held == nil {
-		s.held = make(map[string]*api.Task)
+	if s.blocked == nil {
+		s.blocked = make(map[string]*api.Task)
 	}
-	s.held[task.GetId()] = task
+	s.blocked[task.GetId()] = task
 	return true
 }
 

@@ -23,7 +23,7 @@ type Set struct {
 	// withheld like one that awaits secrets; see [Set.Lacking].
 	AwaitsLogin func(*store.Snapshot, *api.Task) bool
 	// AwaitsFolders, if set, reports whether a task must not start before its node has checked its folders. Such a task
-	// is withheld, or only told to be ready if the worker may have it already; see [Set.Held].
+	// is withheld, or only told to be ready if the worker may have it already; see [Set.Blocked].
 	AwaitsFolders func(*store.Snapshot, *api.Task) bool
 
 	node  string
@@ -33,8 +33,8 @@ type Set struct {
 	// waiting for some.
 	provided map[string]*api.Secret
 	lacking  map[string]*api.Task
-	// held holds the tasks that await their folders.
-	held map[string]*api.Task
+	// blocked contains the tasks that await their folders.
+	blocked map[string]*api.Task
 	// volumes holds the volumes that are published to the node or being unpublished from it.
 	volumes map[string]*volume
 	// version increases whenever the keys of deps change.
@@ -52,11 +52,11 @@ type Set struct {
 // assigned is one task of the node.
 type assigned struct {
 	// task is the latest version that affected the assignment. Its status may be stale.
-	task    *api.Task
-	holding bool   // counted in the refs of its dependencies
-	sent    bool   // the worker has it
-	changed bool   // the worker's version is stale
-	seen    uint64 // the last sync that found it
+	task     *api.Task
+	retained bool   // counted in the refs of its dependencies
+	sent     bool   // the worker has it
+	changed  bool   // the worker's version is stale
+	seen     uint64 // the last sync that found it
 }
 
 // dependencyState tracks a secret or config in the set.
@@ -247,7 +247,7 @@ func (s *Set) load(snapshot *store.Snapshot) {
 	s.loadVolumes(snapshot)
 	s.syncs++
 	clear(s.lacking)
-	clear(s.held)
+	clear(s.blocked)
 	for task := range snapshot.TasksOn(s.node) {
 		s.put(snapshot, task.GetId(), task)
 		if a := s.tasks[task.GetId()]; a != nil {
@@ -269,8 +269,8 @@ func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 	state := task.GetStatus().GetState()
 	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED && enginesafe.TaskProblem(task) == ""
 	delete(s.lacking, id)
-	delete(s.held, id)
-	awaitsFolders := belongs && s.holdForFolders(snapshot, task)
+	delete(s.blocked, id)
+	awaitsFolders := belongs && s.blockForFolders(snapshot, task)
 	if belongs && (s.awaitsSecrets(snapshot, task) || s.awaitsLogin(snapshot, task)) {
 		if s.lacking == nil {
 			s.lacking = make(map[string]*api.Task)
@@ -305,17 +305,17 @@ func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 		s.changedTasks = append(s.changedTasks, id)
 	}
 	live := !model.Terminal(state)
-	if a.holding && (!live || a.task.GetSpec() != task.GetSpec()) {
+	if a.retained && (!live || a.task.GetSpec() != task.GetSpec()) {
 		s.release(a)
 	}
 	a.task = task
-	if live && !a.holding {
-		s.hold(a)
+	if live && !a.retained {
+		s.retain(a)
 	}
 }
 
-func (s *Set) hold(a *assigned) {
-	a.holding = true
+func (s *Set) retain(a *assigned) {
+	a.retained = true
 	s.eachDependency(a.task, s.ref)
 }
 
@@ -341,10 +341,10 @@ func (s *Set) unref(n dependency) {
 }
 
 func (s *Set) release(a *assigned) {
-	if !a.holding {
+	if !a.retained {
 		return
 	}
-	a.holding = false
+	a.retained = false
 	s.eachDependency(a.task, s.unref)
 }
 

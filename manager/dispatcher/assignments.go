@@ -74,10 +74,10 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 	if d.cfg.Logins != nil {
 		set.AwaitsLogin = d.cfg.Logins.Awaits
 	}
-	set.AwaitsFolders = folders.Holds
+	set.AwaitsFolders = folders.Blocks
 	var messages []*api.AssignmentsMessage
 	d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
-	if len(set.Held()) > 0 {
+	if len(set.Blocked()) > 0 {
 		awaitFirstCheck(ctx, folders, set)
 		snapshot = tasks.Resync()
 		d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
@@ -87,7 +87,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 	}
 	for {
 		fetcher.follow(ctx, set)
-		folders.Check(ctx, set.Held())
+		folders.Check(ctx, set.Blocked())
 		// Resolve new dependencies against their subscription's snapshot, so that no change is
 		// missed.
 		if snapshot := deps.follow(set); snapshot != nil {
@@ -106,7 +106,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 			return err
 		}
 		if stopping {
-			if err := d.holdWhileStopping(ctx, s); err != nil {
+			if err := d.waitWhileStopping(ctx, s); err != nil {
 				return err
 			}
 			messages = set.Complete(tasks.Resync())
@@ -141,7 +141,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 // awaitFirstCheck gives the check of folders a moment before a stream's first message. An engine removes the tasks that
 // the message omits, and may have started one without having reported it yet.
 func awaitFirstCheck(ctx context.Context, folders *inventory.FolderGate, set *assignments.Set) {
-	folders.Check(ctx, set.Held())
+	folders.Check(ctx, set.Blocked())
 	select {
 	case result := <-folders.Results():
 		folders.Take(result)

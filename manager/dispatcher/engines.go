@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// seedDelay holds back the first session message of an engine at a new address. The
+	// seedDelay postpones the first session message of an engine at a new address. The
 	// message makes the engine bind the gossip port and contact the managers' seeds, once.
 	// Meanwhile a manager on the engine's machine releases the port, and the others start
 	// their seeds.
 	seedDelay = time.Second
-	// gossipDelay holds back the first assignments of an engine that has just started. If
+	// gossipDelay postpones the first assignments of an engine that has just started. If
 	// it joins an overlay network before its gossip peers know it, they cannot answer its
 	// sync request, and its tasks stall until that times out after 30 seconds.
 	gossipDelay = time.Second
-	// attachDelay holds back the assignment that attaches a standalone container to a network. The node's own address
+	// attachDelay postpones the assignment that attaches a standalone container to a network. The node's own address
 	// on that network is stored at the same time, and travels on the session's stream. An engine waits for that address
 	// before it starts a service's task, but rejects an attachment without it, and does not acknowledge it.
 	attachDelay = 250 * time.Millisecond

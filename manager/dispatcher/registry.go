@@ -45,7 +45,7 @@ type session struct {
 	grace time.Duration
 	// used is when a request last named this session.
 	used time.Time
-	// Closed when a newer stream takes over.
+	// Closed when a newer stream supersedes this one.
 	messages, assignments chan struct{}
 	opens                 int
 	opened                time.Time
@@ -121,7 +121,7 @@ func (r *sessions) close(cause error) {
 }
 
 // enter resumes the node's session if id matches, and otherwise creates one. The returned
-// channel is closed when another Session stream takes over.
+// channel is closed when another Session stream supersedes it.
 //
 // A new session from a different address is rejected while the old one is alive. Two
 // machines with a copied state directory would otherwise evict each other forever. A node
@@ -152,13 +152,13 @@ func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Durati
 		m.session = &session{id: r.newID(), node: node, grace: grace, ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	}
 	m.session.addr, m.session.grace, m.session.used = addr, max(m.session.grace, grace), now
-	takeOver(&m.session.messages)
+	supersedeStream(&m.session.messages)
 	r.beat(node, now, m.session.grace)
 	return m.session, m.session.messages, nil
 }
 
-// takeOver closes the previous stream's channel and creates one for its successor.
-func takeOver(stream *chan struct{}) {
+// supersedeStream closes the previous stream's channel and creates one for its successor.
+func supersedeStream(stream *chan struct{}) {
 	if *stream != nil {
 		close(*stream)
 	}
@@ -245,7 +245,7 @@ func (r *sessions) openAssignments(node, id string, now time.Time) (*session, <-
 		r.members[node].end(err)
 		return nil, nil, err
 	}
-	takeOver(&s.assignments)
+	supersedeStream(&s.assignments)
 	return s, s.assignments, nil
 }
 

@@ -85,11 +85,11 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 				denied.add(model.Errorf(model.Denied, "task %s is not assigned to node %s", old.GetId(), node))
 				continue
 			}
-			status := hostsettings.Hold(old, d.accept(tx, old, update.GetStatus()))
+			status := hostsettings.StatusToStore(old, d.accept(tx, old, update.GetStatus()))
 			if status == nil {
 				continue
 			}
-			task := readiness.Hold(tx.Snapshot, old, status)
+			task := readiness.TaskToStore(tx.Snapshot, old, status)
 			if task == nil {
 				continue
 			}

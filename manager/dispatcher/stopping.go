@@ -37,8 +37,8 @@ func onlyStops(messages []*api.AssignmentsMessage) []*api.AssignmentsMessage {
 	return messages
 }
 
-// holdWhileStopping waits until the time for the engine's stop is over. An engine that restarts ends the session.
-func (d *Dispatcher) holdWhileStopping(ctx context.Context, s *session) error {
+// waitWhileStopping waits until the time for the engine's stop is over. An engine that restarts ends the session.
+func (d *Dispatcher) waitWhileStopping(ctx context.Context, s *session) error {
 	for {
 		node, _ := d.store.Read().Nodes.Get(s.node)
 		left := time.Until(pair.RecordOf(node).StoppingUntil)

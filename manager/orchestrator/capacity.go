@@ -68,7 +68,7 @@ func addGrowth(growth map[resource]int64, old, next *api.Task) {
 // current spec, and a global job always finishes on its node.
 func (o *orchestrator) matchesNode(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	if !o.view.global[t.GetServiceId()] {
-		return placementHolds(s, n, t)
+		return placementIsValid(s, n, t)
 	}
 	svc, _ := s.Services.Get(t.GetServiceId())
 	return model.Job(svc.GetSpec()) || belongsOn(svc, n, true)

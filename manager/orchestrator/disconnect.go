@@ -116,7 +116,7 @@ func (p *planner) keptOnLostNode(t *api.Task) bool { return model.Disconnected(t
 func (p *planner) mayKeep(t *api.Task) bool {
 	n := p.nodeOf(t)
 	onlyDown := down(n) && !drained(n)
-	started := assigned(t) && !heldBack(t)
+	started := assigned(t) && !startIsDeferred(t)
 	return onlyDown && started && len(t.GetVolumes()) == 0 && p.matchesNode(p.s, n, t)
 }
 
@@ -172,7 +172,7 @@ func disconnectRulesChanged(prev, cur *api.Service) bool {
 // discard removes the standby tasks that were never started. They leave no history.
 func (p *planner) discard(standby []*api.Task) {
 	for _, t := range standby {
-		if heldBack(t) {
+		if startIsDeferred(t) {
 			p.setDesired(t, api.TaskState_REMOVE)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 type drainStage uint8
 
 const (
-	stageMovable drainStage = iota
-	stageHeld               // it is down until the drain ends, and the movable tasks may need it
+	stageMovable   drainStage = iota
+	stageImmovable            // it is down until the drain ends, and the movable tasks may need it
 	stageGlobal
 )
 
@@ -43,7 +43,7 @@ func (p *planner) ownStage(svc *api.Service, t *api.Task) drainStage {
 	case model.IsGlobal(svc.GetSpec()):
 		return stageGlobal
 	case claims.WaitsForData(p.s, svc) && len(p.claims.Mounts(p.s, svc, t)) > 0, p.staysWithHost(svc):
-		return stageHeld
+		return stageImmovable
 	}
 	return stageMovable
 }
@@ -96,7 +96,7 @@ func (d *disruption) drainDeadline(m departure) time.Duration {
 			}
 		}
 	}
-	delays := longest[stageMovable] + longest[stageHeld]
+	delays := longest[stageMovable] + longest[stageImmovable]
 	if !m.slot.pinned() {
 		delays += stopdelay.Total(d.svc, len(d.departures))
 	}

@@ -78,8 +78,8 @@ func (s *updateSlot) watches(t *api.Task, old oldTasks) bool {
 	case s.isOld(t):
 		return false
 	case wanted(t):
-		takingOver := old.serving != nil && !ready(t) && model.ByCreation(t, old.serving) > 0
-		return takingOver || ofUpdate(s.svc, t)
+		isReplacing := old.serving != nil && !ready(t) && model.ByCreation(t, old.serving) > 0
+		return isReplacing || ofUpdate(s.svc, t)
 	}
 	awaitsReplacement := t == s.last && endingOf(s.svc, t).interrupted
 	return awaitsReplacement && ofUpdate(s.svc, t)

@@ -14,7 +14,7 @@ import (
 // of the restart delay. Both results are zero if it is not waiting.
 func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, until time.Time) {
 	svc, ok := s.Services.Get(t.GetServiceId())
-	if !ok || !heldBack(t) {
+	if !ok || !startIsDeferred(t) {
 		return nil, time.Time{}
 	}
 	p, others := &planner{orchestrator: &orchestrator{}, env: &loop.Env{Now: now}, s: s}, predecessors(svc, t, Before(s, t))

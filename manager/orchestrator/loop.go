@@ -195,7 +195,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	at := key{aspect: aspectSlot, id: service, slot: o.view.slotOf(t)}
 	switch {
 	case created:
-		if heldBack(t) {
+		if startIsDeferred(t) {
 			dirty(at)
 		}
 	case removed, prev.GetDesiredState() != cur.GetDesiredState(), ended(prev) != ended(cur):
@@ -209,7 +209,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 		dirty(key{aspect: aspectUpdate, id: service})
 	case ended(cur) && prev.GetAnnotations() != cur.GetAnnotations():
 		dirty(at) // its container may no longer block the slot, or was restarted
-	case heldBack(cur) && assigned(cur) && !assigned(prev):
+	case startIsDeferred(cur) && assigned(cur) && !assigned(prev):
 		dirty(at) // a standby has found a node
 	case fit.Staged(cur) && cur.GetStatus().GetState() == api.TaskState_READY:
 		dirty(at) // its predecessor may stop

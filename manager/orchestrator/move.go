@@ -56,7 +56,7 @@ func (p *planner) move(svc *api.Service, k key) {
 	p.wakeOn(k, timer)
 }
 
-// replacement returns the task that takes over from m. If it has a new spec, as during a rollback, the
+// replacement returns the task that succeeds m. If it has a new spec, as during a rollback, the
 // rollback treats it as its own.
 func (d *disruption) replacement(m departure) *api.Task {
 	next, rule := d.newTask(d.svc, m.slot, m.task)
@@ -127,7 +127,7 @@ func (p *planner) advanceMove(s *slot) {
 		}
 	case slotMoving:
 		overlaps := p.moveOverlaps(s.svc, old) || state.Replaces(next) != ""
-		if overlaps && heldBack(next) {
+		if overlaps && startIsDeferred(next) {
 			p.startWhenDue(s, next)
 		}
 	}

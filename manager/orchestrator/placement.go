@@ -11,11 +11,11 @@ import (
 	"skep/store"
 )
 
-// placementHolds reports whether a task of a replicated service may stay on n as far as placement
+// placementIsValid reports whether a task of a replicated service may stay on n as far as placement
 // is concerned. A node that meets the service's current constraints always qualifies. A task that
 // predates those constraints also stays while its node meets its own or the previous spec's, so
 // that the update moves it at the configured pace.
-func placementHolds(s *store.Snapshot, n *api.Node, t *api.Task) bool {
+func placementIsValid(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	own := t.GetSpec().GetPlacement()
 	if !model.HasRuntime(n, model.RuntimeOf(t.GetSpec())) || !model.RunsOn(n.GetDescription().GetPlatform(), own.GetPlatforms()) {
 		return false
@@ -36,7 +36,7 @@ func accepts(n *api.Node, spec *api.TaskSpec) bool { return fit.Available(n) && 
 
 func placementOf(spec *api.ServiceSpec) *api.Placement { return spec.GetTask().GetPlacement() }
 
-// constraintsChanged reports whether a service change can make placementHolds false for a task.
+// constraintsChanged reports whether a service change can make placementIsValid false for a task.
 func constraintsChanged(prev, cur *api.Service) bool {
 	differ := func(a, b *api.ServiceSpec) bool {
 		return a != nil && (b == nil || !slices.Equal(placementOf(a).GetConstraints(), placementOf(b).GetConstraints()))

@@ -18,7 +18,7 @@ const (
 	slotNodeDown                         // it can be kept, but is not marked as disconnected yet
 	slotNodeReturned                     // it is still marked as disconnected
 	slotReleased                         // its standby has a node, its successor is ready, or it can no longer be kept
-	slotSuccessorLost                    // the task that was to take over from it cannot
+	slotSuccessorLost                    // the task that was to replace it cannot
 	slotAwaitsSuccessor                  // that task is starting on another node, or waiting for one
 	slotStandbyLost                      // its standby cannot stay on the node that it was given
 	slotRetryWaits                       // the next attempt of its handover waits on another node for the restart delay
@@ -41,7 +41,7 @@ const (
 	slotMoveCutOff     // the old task's node is down, and no other node runs the replacement
 	slotMoveSourceLost // the old task exited or cannot stay
 	slotMoveOutdated   // only the replacement has an outdated spec
-	slotMoveDone       // the replacement has taken over
+	slotMoveDone       // the new task has replaced the old one
 	slotMoveFailed     // the replacement exited
 	slotMoveMisplaced  // the replacement cannot run on its node
 	slotMoving         // the replacement is waiting or starting
@@ -51,7 +51,7 @@ const (
 	slotHandoverFailed    // the start-first replacement exited
 	slotDuplicated        // only the best task is needed
 
-	// One task is wanted or, in a start-first handover, one that is to take over.
+	// One task is wanted or, in a start-first handover, its successor.
 	slotRejectedEarly // its node rejected it before it was due to start
 	slotExited        // it is in a terminal state
 	slotEvicted       // it cannot stay on its node
@@ -86,7 +86,7 @@ func (s *slot) standbys() []*api.Task { return s.live[s.keptIndex+1:] }
 
 // successor returns the task that was told to start while the oldest one runs, or nil.
 func (s *slot) successor() *api.Task {
-	if len(s.live) < 2 || heldBack(s.live[1]) {
+	if len(s.live) < 2 || startIsDeferred(s.live[1]) {
 		return nil
 	}
 	return s.live[1]
@@ -202,7 +202,7 @@ func (p *planner) retriesHandover(s *slot) bool {
 // cutOffHandoverState classifies a start-first handover whose old task is kept on a node that is down.
 func (p *planner) cutOffHandoverState(s *slot) (slotState, bool) {
 	switch next := s.successor(); {
-	case p.tookOver(s.svc, next, s.oldest()):
+	case p.hasReplaced(s.svc, next, s.oldest()):
 		return slotReleased, true
 	case ended(next), stranded(next), !p.handsOver(s), p.mustLeave(next) && !p.mayKeep(next):
 		return slotSuccessorLost, true
@@ -235,7 +235,7 @@ func (p *planner) moveState(s *slot) slotState {
 		return slotMoveSourceLost
 	case !model.UpdatePaused(s.svc) && p.supersedes(s.svc, old, next):
 		return slotMoveOutdated
-	case p.tookOver(s.svc, next, old):
+	case p.hasReplaced(s.svc, next, old):
 		return slotMoveDone
 	case ended(next):
 		return slotMoveFailed
@@ -245,10 +245,10 @@ func (p *planner) moveState(s *slot) slotState {
 	return slotMoving
 }
 
-// taskState classifies a slot by its only wanted task, or by the one that is to take over.
+// taskState classifies a slot by its only wanted task, or by the successor in a handover.
 func (p *planner) taskState(s *slot) slotState {
 	switch t := s.best(); {
-	case ended(t) && heldBack(t) && !p.mayStart(s.svc, predecessors(s.svc, t, s.others(t))):
+	case ended(t) && startIsDeferred(t) && !p.mayStart(s.svc, predecessors(s.svc, t, s.others(t))):
 		return slotRejectedEarly
 	case ended(t):
 		return slotExited
@@ -256,7 +256,7 @@ func (p *planner) taskState(s *slot) slotState {
 		return slotEvicted
 	case stranded(t):
 		return slotStranded
-	case heldBack(t):
+	case startIsDeferred(t):
 		return slotWaiting
 	case len(s.live) > 1:
 		return slotHandover
@@ -266,14 +266,14 @@ func (p *planner) taskState(s *slot) slotState {
 
 // handoverPending reports whether before must keep running until next is running.
 func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool {
-	arrived := p.canTakeOver(next) || endingOf(svc, next).proof
+	arrived := p.canReplace(next) || endingOf(svc, next).proof
 	return !arrived && p.serving(before) && p.supersedes(svc, next, before)
 }
 
-// tookOver reports whether next has replaced the moving task old. A replacement that has already
+// hasReplaced reports whether next has replaced the moving task old. A replacement that has already
 // finished counts only if it also updated the slot.
-func (p *planner) tookOver(svc *api.Service, next, old *api.Task) bool {
-	return p.canTakeOver(next) || (endingOf(svc, next).proof && p.supersedes(svc, next, old))
+func (p *planner) hasReplaced(svc *api.Service, next, old *api.Task) bool {
+	return p.canReplace(next) || (endingOf(svc, next).proof && p.supersedes(svc, next, old))
 }
 
 // mustLeave reports whether t has a node and may not stay there.

@@ -33,7 +33,7 @@ func (p *planner) stage(old, next *api.Task) {
 	p.out.Create(next)
 }
 
-// stagingEnd reports whether the staged task of a slot can no longer take over, and gives its stop reason.
+// stagingEnd reports whether the staged task of a slot can no longer replace the old task, and gives its stop reason.
 func (p *planner) stagingEnd(s *slot) (reason state.Stop, over bool) {
 	if !s.staged() {
 		return state.Stop{}, false

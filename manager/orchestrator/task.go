@@ -22,8 +22,8 @@ func runs(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_R
 // alive reports whether t is wanted and has not ended.
 func alive(t *api.Task) bool { return wanted(t) && !ended(t) }
 
-// heldBack reports whether t is wanted, but has not been told to start.
-func heldBack(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_RUNNING }
+// startIsDeferred reports whether t is wanted, but has not been told to start.
+func startIsDeferred(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_RUNNING }
 
 // goal returns the desired state of a started task: COMPLETE for a job, otherwise RUNNING.
 func goal(svc *api.Service) api.TaskState {
@@ -61,7 +61,7 @@ func drained(n *api.Node) bool {
 // by reconcileGlobal instead.
 func (o *orchestrator) mayStay(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	return !lost(n) && (!drained(n) || outlastsDrain(t)) && volumeEvictionReason(s, t).IsZero() &&
-		(o.view.global[t.GetServiceId()] || placementHolds(s, n, t))
+		(o.view.global[t.GetServiceId()] || placementIsValid(s, n, t))
 }
 
 // nodeOf returns the node of t, or nil if t is unassigned or the node was removed.

@@ -37,7 +37,7 @@ func (s swarm) reportContainer(pid int32) {
 	s.Settle(s.t)
 }
 
-func TestUnhealthyTaskThatExitsCleanlyDoesNotTakeOver(t *testing.T) {
+func TestUnhealthyTaskThatExitsCleanlyReplacesNoTask(t *testing.T) {
 	t.Parallel()
 	for _, options := range []string{"", "update.monitor=0s", "mode=global", "restart=on-failure", "restart=none"} {
 		t.Run(options, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestHealthyTaskMayComplete(t *testing.T) {
 	s.wantUpdate(api.UpdateStatus_COMPLETED)
 }
 
-func TestTaskWithoutAReportedProcessTakesOverLater(t *testing.T) {
+func TestTaskWithoutAReportedProcessReplacesItsPredecessorLater(t *testing.T) {
 	t.Parallel()
 	s := updateWithHealthCheck(t, "update.order=start-first update.monitor=1s")
 	s.reportContainer(0)
@@ -83,7 +83,7 @@ func TestTaskWithoutAReportedProcessTakesOverLater(t *testing.T) {
 	s.wantUpdate(api.UpdateStatus_COMPLETED)
 }
 
-func TestServerWithAHealthCheckOnlyInItsImageDoesNotTakeOver(t *testing.T) {
+func TestServerWithAHealthCheckOnlyInItsImageReplacesNoTask(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "service web image=one traefik=true update.order=start-first restart=on-failure")
 	s.do("task t1 a RUNNING")

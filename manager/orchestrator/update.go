@@ -57,7 +57,7 @@ func (p *planner) upToDate(svc *api.Service) bool {
 			return false
 		}
 		outdated := wanted(t) && specs.outdated(svc, t, &p.s.Nodes)
-		if outdated || heldBack(t) {
+		if outdated || startIsDeferred(t) {
 			return false
 		}
 	}

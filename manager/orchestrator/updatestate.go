@@ -80,7 +80,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 	if s.last == nil {
 		return nil
 	}
-	g := &progress{old: s.oldTasks(), unsettled: len(s.live) != 1 || heldBack(s.oldest())}
+	g := &progress{old: s.oldTasks(), unsettled: len(s.live) != 1 || startIsDeferred(s.oldest())}
 	g.evidence = s.evidence(g.old)
 	g.since = p.deadlineStart(svc, g.evidence.starting, tasks)
 

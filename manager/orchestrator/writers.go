@@ -28,7 +28,7 @@ func writerKeys(c store.Change, dirty func(key)) {
 // requeueWaitingForWriters queues the slots of the tasks with local data that wait to start on a node.
 func (p *planner) requeueWaitingForWriters(node string) {
 	for t := range p.s.TasksOn(node) {
-		if heldBack(t) && claims.MayHaveLocalData(t.GetSpec()) {
+		if startIsDeferred(t) && claims.MayHaveLocalData(t.GetSpec()) {
 			p.out.Again(key{aspect: aspectSlot, id: t.GetServiceId(), slot: p.view.slotOf(t)})
 		}
 	}

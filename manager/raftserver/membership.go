@@ -228,7 +228,7 @@ func (s *Membership) Leave(ctx context.Context, r *api.LeaveRequest) (*api.Leave
 	}
 	if q := model.QuorumWithout(members, append(slices.Clip(s.Group.Learners()), raftID)...); q.Left == 0 {
 		return nil, model.Errorf(model.Precondition, "the last manager cannot leave: promote another node first")
-	} else if !q.Holds() {
+	} else if !q.HasMajority() {
 		return nil, model.Errorf(model.Precondition, "without this manager %d of %d would be reachable and the swarm would lose quorum: restore the others or promote a node first", q.Reachable, q.Left)
 	}
 	if raftID == s.Group.ID() {

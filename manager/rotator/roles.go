@@ -210,7 +210,7 @@ func (r Roles) remove(ctx context.Context, nodeID string) error {
 		if q.Left == 0 {
 			return model.Errorf(model.Precondition, "node %s is the last manager; promote another node first", nodeID)
 		}
-		if !q.Holds() {
+		if !q.HasMajority() {
 			return model.Errorf(model.Precondition, "without node %s only %d of %d managers would be reachable, which is not a quorum; restore the others or promote another node", nodeID, q.Reachable, q.Left)
 		}
 		ctx, cancel := context.WithTimeout(ctx, removalTimeout)

@@ -57,7 +57,7 @@ func (n *node) unreferenced() bool { return n.object == nil && n.held == 0 && n.
 func (n *node) account(t *api.Task, sign int32) {
 	n.held += sign
 	if sign > 0 {
-		n.Hold(t)
+		n.Occupy(t)
 	} else {
 		n.Release(t)
 	}

@@ -46,16 +46,16 @@ func (p *planner) confirmStop(nodeID string) {
 		return
 	}
 	anyParked := p.byHome[nodeID] != nil || p.byHome[forReports] != nil
-	if anyParked || p.holdsBackDataTask(nodeID) {
+	if anyParked || p.hasUnstartedDataTask(nodeID) {
 		p.requestReport(nodeID)
 	}
 }
 
-// holdsBackDataTask reports whether a node has a task with local data that has yet to be assigned or told to start.
-func (p *planner) holdsBackDataTask(nodeID string) bool {
+// hasUnstartedDataTask reports whether a node has a task with local data that has yet to be assigned or told to start.
+func (p *planner) hasUnstartedDataTask(nodeID string) bool {
 	for t := range p.s.TasksOn(nodeID) {
-		heldBack := t.GetDesiredState() < api.TaskState_RUNNING || pending(t)
-		if heldBack && claims.MayWaitForWriter(p.s, t) {
+		unstarted := t.GetDesiredState() < api.TaskState_RUNNING || pending(t)
+		if unstarted && claims.MayWaitForWriter(p.s, t) {
 			return true
 		}
 	}

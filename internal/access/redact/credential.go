@@ -79,8 +79,8 @@ var (
 // IsCredential reports whether the name of a variable, label or option suggests a credential.
 func IsCredential(name string) bool { return credentialName.MatchString(name) }
 
-// holdsCredential reports whether the name or the form of a variable suggests a credential.
-func holdsCredential(name, value string) bool {
+// looksLikeCredential reports whether the name or the form of a variable suggests a credential.
+func looksLikeCredential(name, value string) bool {
 	namesFile := strings.HasSuffix(name, "_FILE") && strings.HasPrefix(value, "/")
 	if namesFile {
 		return false

@@ -141,9 +141,9 @@ func (v Values) addVariables(entries []string) {
 		v.addParts(value, slices.Concat(findCredentials(value), findGroups(value, dsnPassword)))
 		switch {
 		case value == "":
-		case holdsCredential(name, value) && len(value) < minCredentialLen:
+		case looksLikeCredential(name, value) && len(value) < minCredentialLen:
 			v.put(entry, traits{visible: len(name + "="), credential: true})
-		case holdsCredential(name, value):
+		case looksLikeCredential(name, value):
 			v.addCredential(value)
 		case !isSetting(name, value):
 			v.add(value, minValueLen, traits{})

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// holdCommand keeps a session open until its input ends, so that the connection also ends if swarmctl is killed.
-const holdCommand = "echo 'skep-stdio 1'; exec cat"
+// keepOpenCommand keeps a session open until its input ends, so that the connection also ends if swarmctl is killed.
+const keepOpenCommand = "echo 'skep-stdio 1'; exec cat"
 
 // Shared keeps one ssh connection to each host, for a command that starts ssh many times. Firewalls limit the rate of
 // new connections, and each may prompt the user. The zero value is ready. It is not safe for concurrent use.
@@ -58,7 +58,7 @@ func (s *Shared) Open(ctx context.Context, server Server, notices io.Writer) (Se
 		server.controlPath = filepath.Join(s.dir, strconv.Itoa(len(s.masters)))
 		options = append(options, "-o", "ControlPersist=no")
 	}
-	session, err := server.dialSSH(ctx, append(options, server.sshArguments(ctx, holdCommand)...), notices)
+	session, err := server.dialSSH(ctx, append(options, server.sshArguments(ctx, keepOpenCommand)...), notices)
 	if err != nil {
 		return server, err
 	}

@@ -11,7 +11,7 @@ import (
 	"skep/rpc"
 )
 
-// recordUse has the leader store which certificate the session presents, if that is news. After a
+// recordUse has the leader store which certificate the session presents, if that has changed. After a
 // failure, the user's next connection tries again.
 func (s *session) recordUse(u *skep.User) {
 	// A short command may end its session before the write.

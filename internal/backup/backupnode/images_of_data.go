@@ -15,22 +15,22 @@ type ImageRecords interface {
 }
 
 // recordImages notes that some data is now that of the images in its snapshots.
-func (w *Worker) recordImages(ctx context.Context, restored []*skep.NodeData) {
+func (rn *Runner) recordImages(ctx context.Context, restored []*skep.NodeData) {
 	for _, d := range restored {
-		if w.Images == nil || d.Snapshot == nil {
+		if rn.Images == nil || d.Snapshot == nil {
 			continue
 		}
 		stack := d.Labels[model.StackLabel]
 		if stacks := d.Snapshot.GetContext().GetStacks(); len(stacks) > 0 {
 			stack = stacks[0].Name
 		}
-		w.Images.RecordRestore(ctx, stack, d.Name, d.Snapshot.GetContext().GetImages(), d.Snapshot.GetTime().AsTime())
+		rn.Images.RecordRestore(ctx, stack, d.Name, d.Snapshot.GetContext().GetImages(), d.Snapshot.GetTime().AsTime())
 	}
 }
 
 // forgetImages notes that a restore was taken back.
-func (w *Worker) forgetImages(ctx context.Context, d *skep.NodeData) {
-	if w.Images != nil {
-		w.Images.ForgetRestore(ctx, d.Name)
+func (rn *Runner) forgetImages(ctx context.Context, d *skep.NodeData) {
+	if rn.Images != nil {
+		rn.Images.ForgetRestore(ctx, d.Name)
 	}
 }

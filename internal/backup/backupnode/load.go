@@ -22,19 +22,19 @@ import (
 var errLoadFillsDisk = errors.New("the load was stopped because the disk is almost full: make room, or choose another node with --to")
 
 // load answers a LOAD request. The stages stay empty until the task has loaded the whole dump and stopped.
-func (w *Worker) load(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+func (rn *Runner) load(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	switch {
-	case w.NoExec:
+	case rn.NoExec:
 		return nil, model.Errorf(model.Precondition, "its swarmd runs with --no-exec, which refuses load commands: choose another node with --to")
 	case len(r.Data) == 0:
 		return nil, model.Errorf(model.Invalid, "the request names no volume to load")
 	case r.TaskId == "":
-		return w.alone(ctx, r, w.prepareLoad)
+		return rn.alone(ctx, r, rn.prepareLoad)
 	}
-	task := loadTask{engine: w.Engine, id: r.TaskId}
+	task := loadTask{engine: rn.Engine, id: r.TaskId}
 	err := task.load(ctx, repository, r.Data[0].Snapshot.GetId(), r.Command)
 	if err == nil {
-		err = w.stageLoaded(ctx, r)
+		err = rn.stageLoaded(ctx, r)
 	}
 	if errors.Is(err, errLoadFillsDisk) && r.OfRollback { // which cannot choose another node
 		err = errors.New("the load was stopped because the disk is almost full: make room, or leave other data as it is with --except")
@@ -46,11 +46,11 @@ func (w *Worker) load(ctx context.Context, repository restic.Repository, r *skep
 }
 
 // prepareLoad empties the stages, which may hold a part of an earlier attempt.
-func (w *Worker) prepareLoad(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+func (rn *Runner) prepareLoad(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	for _, d := range r.Data {
-		s, err := w.stageOf(ctx, r.RestoreId, d, true)
+		s, err := rn.stageOf(ctx, r.RestoreId, d, true)
 		if err == nil {
-			_, err = w.prepare(ctx, s, d)
+			_, err = rn.prepare(ctx, s, d)
 		}
 		if err != nil {
 			return nil, lasting(ctx, d, err)
@@ -60,8 +60,8 @@ func (w *Worker) prepareLoad(ctx context.Context, r *skep.NodeBackupRequest) (*s
 }
 
 // stageLoaded moves the contents of the stopped task's volumes into the stages.
-func (w *Worker) stageLoaded(ctx context.Context, r *skep.NodeBackupRequest) error {
-	c, err := w.Engine.InspectTask(ctx, r.TaskId)
+func (rn *Runner) stageLoaded(ctx context.Context, r *skep.NodeBackupRequest) error {
+	c, err := rn.Engine.InspectTask(ctx, r.TaskId)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (w *Worker) stageLoaded(ctx context.Context, r *skep.NodeBackupRequest) err
 		return errors.New("the load wrote no file to it, so the database keeps its data elsewhere: mount the volume at the image's data directory")
 	}
 	for _, d := range r.Data {
-		s, err := w.stageOf(ctx, r.RestoreId, d, false)
+		s, err := rn.stageOf(ctx, r.RestoreId, d, false)
 		if err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (w *Worker) stageLoaded(ctx context.Context, r *skep.NodeBackupRequest) err
 		}
 	}
 	// The engine deletes the volumes after their container, so they were whole if that still exists.
-	_, err = w.Engine.InspectTask(ctx, r.TaskId)
+	_, err = rn.Engine.InspectTask(ctx, r.TaskId)
 	return err
 }
 

@@ -13,12 +13,12 @@ import (
 const measureTimeout = 5 * time.Second
 
 // measure returns the size and the number of files of the data that it can read in time.
-func (w *Worker) measure(ctx context.Context, data []*skep.NodeData) (measured []*skep.DataBackup) {
+func (rn *Runner) measure(ctx context.Context, data []*skep.NodeData) (measured []*skep.DataBackup) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	results := make(chan *skep.DataBackup, len(data))
 	for _, d := range data {
-		go func() { results <- w.measureOne(ctx, d) }() // a network file system may never answer
+		go func() { results <- rn.measureOne(ctx, d) }() // a network file system may never answer
 	}
 	for range data {
 		select {
@@ -34,8 +34,8 @@ func (w *Worker) measure(ctx context.Context, data []*skep.NodeData) (measured [
 }
 
 // measureOne returns nil if it cannot read all of the data.
-func (w *Worker) measureOne(ctx context.Context, d *skep.NodeData) *skep.DataBackup {
-	path, err := w.locate(ctx, d)
+func (rn *Runner) measureOne(ctx context.Context, d *skep.NodeData) *skep.DataBackup {
+	path, err := rn.locate(ctx, d)
 	if err != nil {
 		return nil
 	}

@@ -19,14 +19,14 @@ import (
 )
 
 // saveOutput saves what a command prints in a task. It fails unless the command prints something and exits 0.
-func (w *Worker) saveOutput(
+func (rn *Runner) saveOutput(
 	ctx context.Context, repository restic.Repository, of restic.Subject, r *skep.NodeBackupRequest,
 ) (restic.Saved, error) {
-	if w.NoExec {
+	if rn.NoExec {
 		return restic.Saved{}, fmt.Errorf("swarmd runs with --no-exec there: remove the service label %s", state.BackupCommandLabel)
 	}
 	return repository.SaveStream(ctx, of, restic.OutputFile, func(ctx context.Context, out io.Writer) error {
-		task, err := w.Engine.Task(ctx, r.TaskId)
+		task, err := rn.Engine.Task(ctx, r.TaskId)
 		if err != nil {
 			return err
 		}

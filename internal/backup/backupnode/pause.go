@@ -31,8 +31,8 @@ const (
 
 var errPauseExpired = errors.New("the pause has reached its limit")
 
-// hold is a pause in progress.
-type hold struct {
+// activePause is a pause in progress.
+type activePause struct {
 	// ctx ends when the containers resume.
 	ctx context.Context //nolint:containedctx // it is the result of the pause, not an argument
 	// release resumes them. It returns how long the pause took, and an error unless it has lasted until now.
@@ -40,7 +40,7 @@ type hold struct {
 }
 
 // pause starts the process that pauses containers, and returns once it has.
-func pause(ctx context.Context, socket string, ids []string, limit time.Duration) (hold, error) {
+func pause(ctx context.Context, socket string, ids []string, limit time.Duration) (activePause, error) {
 	var messages strings.Builder
 	pauser := &exec.Cmd{
 		Path: "/proc/self/exe", Args: append([]string{pauserName, socket, limit.String()}, ids...),
@@ -48,15 +48,15 @@ func pause(ctx context.Context, socket string, ids []string, limit time.Duration
 	}
 	lifeline, err := pauser.StdinPipe()
 	if err != nil {
-		return hold{}, err
+		return activePause{}, err
 	}
 	ready, err := pauser.StdoutPipe()
 	if err != nil {
-		return hold{}, err
+		return activePause{}, err
 	}
 	began := time.Now()
 	if err := pauser.Start(); err != nil {
-		return hold{}, fmt.Errorf("start the process that pauses the writers: %w", err)
+		return activePause{}, fmt.Errorf("start the process that pauses the writers: %w", err)
 	}
 	_, notReady := ready.Read(make([]byte, 1))
 	paused, resumed := context.WithCancel(ctx)
@@ -74,14 +74,14 @@ func pause(ctx context.Context, socket string, ids []string, limit time.Duration
 		}
 		took = time.Since(began)
 	})
-	h := hold{paused, func() (time.Duration, error) {
+	h := activePause{paused, func() (time.Duration, error) {
 		resumed()
 		exited.Wait()
 		return took, failure
 	}}
 	if notReady != nil {
 		_, err := h.release()
-		return hold{}, errors.Join(err, ctx.Err())
+		return activePause{}, errors.Join(err, ctx.Err())
 	}
 	return h, nil
 }

@@ -21,53 +21,53 @@ func RecordedPause(path string) []string {
 
 // recordedPause is like pause, and first lists the containers in a file. The process that ends the pause may be killed
 // together with swarmd.
-func (w *Worker) recordedPause(ctx context.Context, ids []string, limit time.Duration) (hold, error) {
+func (rn *Runner) recordedPause(ctx context.Context, ids []string, limit time.Duration) (activePause, error) {
 	if len(ids) == 0 {
-		return hold{ctx, func() (time.Duration, error) { return 0, nil }}, nil
+		return activePause{ctx, func() (time.Duration, error) { return 0, nil }}, nil
 	}
-	if err := w.pauses.Acquire(ctx, 1); err != nil {
-		return hold{}, err
+	if err := rn.pauses.Acquire(ctx, 1); err != nil {
+		return activePause{}, err
 	}
 	// It need not reach the disk, since no container is paused after a reboot.
-	if err := os.WriteFile(w.PauseRecord, []byte(strings.Join(ids, "\n")), 0o600); err != nil {
-		w.pauses.Release(1)
-		return hold{}, fmt.Errorf("record the pause: %w", err)
+	if err := os.WriteFile(rn.PauseRecord, []byte(strings.Join(ids, "\n")), 0o600); err != nil {
+		rn.pauses.Release(1)
+		return activePause{}, fmt.Errorf("record the pause: %w", err)
 	}
-	h, err := pause(ctx, w.Engine.Socket(), ids, limit)
+	h, err := pause(ctx, rn.Engine.Socket(), ids, limit)
 	if err != nil {
-		defer w.pauses.Release(1)
-		return hold{}, errors.Join(err, w.resumeRecorded(context.WithoutCancel(ctx)))
+		defer rn.pauses.Release(1)
+		return activePause{}, errors.Join(err, rn.resumeRecorded(context.WithoutCancel(ctx)))
 	}
-	return hold{h.ctx, func() (time.Duration, error) {
-		defer w.pauses.Release(1)
+	return activePause{h.ctx, func() (time.Duration, error) {
+		defer rn.pauses.Release(1)
 		took, err := h.release()
 		if err == nil || errors.Is(err, errPauseExpired) {
-			return took, errors.Join(err, os.Remove(w.PauseRecord))
+			return took, errors.Join(err, os.Remove(rn.PauseRecord))
 		}
-		return took, errors.Join(err, w.resumeRecorded(context.WithoutCancel(ctx)))
+		return took, errors.Join(err, rn.resumeRecorded(context.WithoutCancel(ctx)))
 	}}, nil
 }
 
 // EndPause resumes the containers that an interrupted backup has left paused. It waits some minutes for the engine.
-func (w *Worker) EndPause(ctx context.Context) error {
-	if err := w.pauses.Acquire(ctx, 1); err != nil {
+func (rn *Runner) EndPause(ctx context.Context) error {
+	if err := rn.pauses.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer w.pauses.Release(1)
-	return w.resumeRecorded(ctx)
+	defer rn.pauses.Release(1)
+	return rn.resumeRecorded(ctx)
 }
 
 // resumeRecorded keeps the record unless every container in it has resumed or is gone.
-func (w *Worker) resumeRecorded(ctx context.Context) error {
-	ids, err := os.ReadFile(w.PauseRecord)
+func (rn *Runner) resumeRecorded(ctx context.Context) error {
+	ids, err := os.ReadFile(rn.PauseRecord)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := resumeAll(ctx, w.Engine.Socket(), strings.Fields(string(ids))); err != nil {
+	if err := resumeAll(ctx, rn.Engine.Socket(), strings.Fields(string(ids))); err != nil {
 		return err
 	}
-	return os.Remove(w.PauseRecord)
+	return os.Remove(rn.PauseRecord)
 }

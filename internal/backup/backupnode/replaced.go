@@ -16,11 +16,11 @@ import (
 )
 
 // reuse makes the replaced copy of a stage its verified data.
-func (w *Worker) reuse(ctx context.Context, s stage) error {
-	if err := w.copies.Acquire(ctx, 1); err != nil {
+func (rn *Runner) reuse(ctx context.Context, s stage) error {
+	if err := rn.copies.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer w.copies.Release(1)
+	defer rn.copies.Release(1)
 	if !hasData(s.keepAt) {
 		return fmt.Errorf("its replaced copy %s was deleted", s.keptName)
 	}
@@ -31,10 +31,10 @@ func (w *Worker) reuse(ctx context.Context, s stage) error {
 }
 
 // discard deletes replaced copies. One that is gone already is no error.
-func (w *Worker) discard(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+func (rn *Runner) discard(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	reply := &skep.NodeBackupReply{}
 	for _, d := range r.Data {
-		switch err := w.deleteCopy(ctx, d.Name); {
+		switch err := rn.deleteCopy(ctx, d.Name); {
 		case err == nil:
 			reply.Replaced = append(reply.Replaced, d.Name)
 		case !errdefs.IsNotFound(err) && !errors.Is(err, os.ErrNotExist):
@@ -44,24 +44,24 @@ func (w *Worker) discard(ctx context.Context, r *skep.NodeBackupRequest) (*skep.
 	return reply, nil
 }
 
-func (w *Worker) deleteCopy(ctx context.Context, name string) error {
+func (rn *Runner) deleteCopy(ctx context.Context, name string) error {
 	if !state.IsReplacedCopy(name) {
 		return errors.New("it is not a replaced copy")
 	}
-	if err := w.copies.Acquire(ctx, 1); err != nil {
+	if err := rn.copies.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer w.copies.Release(1)
+	defer rn.copies.Release(1)
 	if err := checkUnmounted(name); err != nil {
 		return err
 	}
 	if !filepath.IsAbs(name) {
-		_, err := w.Engine.Docker(ctx).VolumeRemove(ctx, name, client.VolumeRemoveOptions{})
+		_, err := rn.Engine.Docker(ctx).VolumeRemove(ctx, name, client.VolumeRemoveOptions{})
 		return err
 	}
 	// Without its disk, the copy would seem to be gone already.
 	original := strings.TrimSuffix(name, filepath.Ext(name))
-	if err := w.RequireMounted(ctx, original); err != nil {
+	if err := rn.RequireMounted(ctx, original); err != nil {
 		return err
 	}
 	// No undo may find a half-deleted copy.

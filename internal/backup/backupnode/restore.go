@@ -21,10 +21,10 @@ import (
 
 // stageOf returns the stage of some data. That of a volume is inside another volume, which puts it on the right file
 // system and later holds the replaced data. Unless create is set, a missing one gives errAbsent.
-func (w *Worker) stageOf(ctx context.Context, restoreID string, d *skep.NodeData, create bool) (stage, error) {
+func (rn *Runner) stageOf(ctx context.Context, restoreID string, d *skep.NodeData, create bool) (stage, error) {
 	suffix, undoes := state.ReplacedSuffix(restoreID), d.ReplacedCopy != ""
 	if d.Path != "" {
-		target, err := w.targetOf(ctx, d)
+		target, err := rn.targetOf(ctx, d)
 		parent, base := filepath.Split(target)
 		if err == nil && create {
 			err = os.MkdirAll(parent, 0o755)
@@ -34,11 +34,11 @@ func (w *Worker) stageOf(ctx context.Context, restoreID string, d *skep.NodeData
 	}
 	holder := &skep.NodeData{Name: cmp.Or(d.ReplacedCopy, d.Name+"-"+suffix)}
 	if create {
-		if _, err := w.Engine.Docker(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: holder.Name}); err != nil {
+		if _, err := rn.Engine.Docker(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: holder.Name}); err != nil {
 			return stage{}, err
 		}
 	}
-	dir, err := w.locate(ctx, holder)
+	dir, err := rn.locate(ctx, holder)
 	s := stage{dir: filepath.Join(filepath.Dir(dir), "restore"), keepAt: dir, keptName: holder.Name, undoes: undoes}
 	if undoes { // several restores use this holder in turn
 		s.dir += "-" + restoreID
@@ -47,18 +47,18 @@ func (w *Worker) stageOf(ctx context.Context, restoreID string, d *skep.NodeData
 }
 
 // targetOf returns where restored data belongs. It creates a missing volume.
-func (w *Worker) targetOf(ctx context.Context, d *skep.NodeData) (string, error) {
-	path, err := w.locate(ctx, d)
+func (rn *Runner) targetOf(ctx context.Context, d *skep.NodeData) (string, error) {
+	path, err := rn.locate(ctx, d)
 	switch {
 	case !errors.Is(err, errAbsent):
 		return path, err
 	case d.Path != "":
 		return d.Path, nil
 	}
-	if _, err := w.Engine.Docker(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: d.Name, Labels: d.Labels}); err != nil {
+	if _, err := rn.Engine.Docker(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: d.Name, Labels: d.Labels}); err != nil {
 		return "", err
 	}
-	return w.locate(ctx, d)
+	return rn.locate(ctx, d)
 }
 
 // toExchange omits the folders that have no backup and that this node has, such as a media library.
@@ -72,11 +72,11 @@ func toExchange(data []*skep.NodeData) []*skep.NodeData {
 	})
 }
 
-func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
-	if err := w.fetches.Acquire(ctx, 1); err != nil {
+func (rn *Runner) fetch(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+	if err := rn.fetches.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer w.fetches.Release(1)
+	defer rn.fetches.Release(1)
 	reply := &skep.NodeBackupReply{StagedPaths: map[string]string{}}
 	for _, d := range toExchange(r.Data) {
 		// The leader cannot see folders, and a restore under another name must replace nothing.
@@ -84,9 +84,9 @@ func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *ske
 		if renamed && d.Path != "" && hasData(d.Path) {
 			return nil, lasting(ctx, d, errors.New("it exists already: choose another name with --as"))
 		}
-		s, err := w.stageOf(ctx, r.RestoreId, d, true)
+		s, err := rn.stageOf(ctx, r.RestoreId, d, true)
 		if err == nil && !s.verified() {
-			err = w.fill(ctx, repository, s, d)
+			err = rn.fill(ctx, repository, s, d)
 		}
 		if full, lacksRoom := errors.AsType[*noRoomError](err); lacksRoom && r.OfRollback {
 			err = full.forRollback(d)
@@ -101,8 +101,8 @@ func (w *Worker) fetch(ctx context.Context, repository restic.Repository, r *ske
 
 // prepare empties a stage, and refuses what would fail in the exchange, after the tasks have stopped. It returns the
 // path of the present data, or "".
-func (w *Worker) prepare(ctx context.Context, s stage, d *skep.NodeData) (string, error) {
-	target, err := w.locate(ctx, d)
+func (rn *Runner) prepare(ctx context.Context, s stage, d *skep.NodeData) (string, error) {
+	target, err := rn.locate(ctx, d)
 	if err != nil && !errors.Is(err, errAbsent) {
 		return "", err
 	}
@@ -114,13 +114,13 @@ func (w *Worker) prepare(ctx context.Context, s stage, d *skep.NodeData) (string
 }
 
 // fill fetches a snapshot into its stage.
-func (w *Worker) fill(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData) error {
-	target, err := w.prepare(ctx, s, d)
+func (rn *Runner) fill(ctx context.Context, repository restic.Repository, s stage, d *skep.NodeData) error {
+	target, err := rn.prepare(ctx, s, d)
 	if err != nil {
 		return err
 	}
 	if s.undoes {
-		return w.reuse(ctx, s)
+		return rn.reuse(ctx, s)
 	}
 	if id := d.Snapshot.GetId(); id != "" {
 		if err := checkRoom(ctx, repository, s, d, target); err != nil {
@@ -144,20 +144,20 @@ func lasting(ctx context.Context, d *skep.NodeData, err error) error {
 var errNoStage = errors.New("its staging area was deleted")
 
 // exchange puts all of the data in place. After an error of the kind Precondition, none of it is.
-func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+func (rn *Runner) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	data := toExchange(r.Data)
 	stages, targets := make([]stage, len(data)), make([]string, len(data))
 	var failure error
 	for i, d := range data {
 		var err error
-		stages[i], err = w.stageOf(ctx, r.RestoreId, d, false)
+		stages[i], err = rn.stageOf(ctx, r.RestoreId, d, false)
 		if errors.Is(err, errAbsent) { // a request that arrives after the cleanup must create no volume
 			failure = lasting(ctx, d, errNoStage)
 			continue
 		}
 		var writers []container.Summary
 		if err == nil {
-			targets[i], writers, err = w.targetAndWriters(ctx, d)
+			targets[i], writers, err = rn.targetAndWriters(ctx, d)
 		}
 		switch {
 		case err != nil && model.KindOf(err) != model.Precondition:
@@ -179,8 +179,8 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 		}
 	}
 	if failure == nil {
-		w.recordImages(ctx, data)
-		return &skep.NodeBackupReply{VolumeIds: w.volumeIDs(ctx, r.Data)}, nil
+		rn.recordImages(ctx, data)
+		return &skep.NodeBackupReply{VolumeIds: rn.volumeIDs(ctx, r.Data)}, nil
 	}
 	for i, s := range stages {
 		if s.holds(targets[i]) {
@@ -193,44 +193,44 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 }
 
 // targetAndWriters returns where restored data belongs, and the containers that write there. It creates a missing volume.
-func (w *Worker) targetAndWriters(ctx context.Context, d *skep.NodeData) (string, []container.Summary, error) {
-	target, err := w.targetOf(ctx, d)
+func (rn *Runner) targetAndWriters(ctx context.Context, d *skep.NodeData) (string, []container.Summary, error) {
+	target, err := rn.targetOf(ctx, d)
 	if err != nil {
 		return "", nil, err
 	}
-	writers, err := w.writers(ctx, d)
+	writers, err := rn.writers(ctx, d)
 	return target, writers, err
 }
 
 // volumeIDs returns the IDs of the volumes among data, by name. It omits those that the engine fails to find, because
 // the exchange has succeeded nevertheless.
-func (w *Worker) volumeIDs(ctx context.Context, data []*skep.NodeData) map[string]string {
+func (rn *Runner) volumeIDs(ctx context.Context, data []*skep.NodeData) map[string]string {
 	ids := map[string]string{}
 	for _, d := range data {
 		if d.Path != "" {
 			continue
 		}
 		// The record is beside the mountpoint, even if that is a link.
-		if found, err := w.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{}); err == nil {
-			ids[d.Name] = w.Engine.EnsureVolumeID(found.Volume.Mountpoint)
+		if found, err := rn.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{}); err == nil {
+			ids[d.Name] = rn.Engine.EnsureVolumeID(found.Volume.Mountpoint)
 		}
 	}
 	return ids
 }
 
 // undo takes back what has been exchanged, and removes the stages.
-func (w *Worker) undo(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+func (rn *Runner) undo(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	for _, d := range r.Data {
-		if err := w.takeBack(ctx, r.RestoreId, d); err != nil {
+		if err := rn.takeBack(ctx, r.RestoreId, d); err != nil {
 			return nil, err
 		}
 	}
-	return w.clean(ctx, r)
+	return rn.clean(ctx, r)
 }
 
-func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeData) error {
-	s, stageErr := w.stageOf(ctx, restoreID, d, false)
-	target, targetErr := w.locate(ctx, d)
+func (rn *Runner) takeBack(ctx context.Context, restoreID string, d *skep.NodeData) error {
+	s, stageErr := rn.stageOf(ctx, restoreID, d, false)
+	target, targetErr := rn.locate(ctx, d)
 	if errors.Is(stageErr, errAbsent) || errors.Is(targetErr, errAbsent) {
 		return nil
 	}
@@ -243,7 +243,7 @@ func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeDat
 	if !s.holds(target) {
 		return nil
 	}
-	writers, err := w.writers(ctx, d)
+	writers, err := rn.writers(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -253,19 +253,19 @@ func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeDat
 	if err := s.swap(target); err != nil {
 		return lasting(ctx, d, err)
 	}
-	w.forgetImages(ctx, d)
+	rn.forgetImages(ctx, d)
 	if d.Path == "" && !hasData(target) {
 		// The exchange has created the volume. If a container has it by now, it stays, and is empty.
-		_, _ = w.Engine.Docker(ctx).VolumeRemove(ctx, d.Name, client.VolumeRemoveOptions{})
+		_, _ = rn.Engine.Docker(ctx).VolumeRemove(ctx, d.Name, client.VolumeRemoveOptions{})
 	}
 	return nil
 }
 
 // clean removes the stages, and returns where the replaced data is.
-func (w *Worker) clean(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+func (rn *Runner) clean(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	reply := &skep.NodeBackupReply{ReplacedCopies: map[string]string{}}
 	for _, d := range r.Data {
-		s, err := w.stageOf(ctx, r.RestoreId, d, false)
+		s, err := rn.stageOf(ctx, r.RestoreId, d, false)
 		if errors.Is(err, errAbsent) || model.KindOf(err) == model.Precondition {
 			continue
 		} else if err != nil {
@@ -273,7 +273,7 @@ func (w *Worker) clean(ctx context.Context, r *skep.NodeBackupRequest) (*skep.No
 		}
 		kept, err := s.remove()
 		if err == nil && !kept && d.Path == "" {
-			_, err = w.Engine.Docker(ctx).VolumeRemove(ctx, s.keptName, client.VolumeRemoveOptions{})
+			_, err = rn.Engine.Docker(ctx).VolumeRemove(ctx, s.keptName, client.VolumeRemoveOptions{})
 		}
 		if err != nil {
 			return nil, err

@@ -40,13 +40,13 @@ type piece struct {
 }
 
 // save backs up data that belongs together, and returns the result of each piece.
-func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) []*skep.DataBackup {
+func (rn *Runner) save(ctx context.Context, repository restic.Repository, r *skep.NodeBackupRequest) []*skep.DataBackup {
 	var pieces, present []*piece
 	for _, d := range r.Data {
 		p := &piece{NodeData: d, subject: restic.Subject{DataID: d.Id, Name: cmp.Or(r.OutputName, d.Name), Hostname: r.Hostname, Mark: r.Mark}}
 		pieces = append(pieces, p)
 		onlyOutput := d.Name == r.OutputName
-		if onlyOutput || w.find(ctx, p) {
+		if onlyOutput || rn.find(ctx, p) {
 			present = append(present, p)
 		}
 	}
@@ -55,17 +55,17 @@ func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep
 	case len(present) == 0:
 	case len(r.Command) > 0:
 		p := present[0]
-		if p.saved, p.err = w.saveOutput(ctx, repository, p.subject, r); p.err == nil {
+		if p.saved, p.err = rn.saveOutput(ctx, repository, p.subject, r); p.err == nil {
 			p.method = skep.BackupMethod_BACKUP_METHOD_OUTPUT
 		}
 	default:
-		w.saveFiles(ctx, repository, present, limit)
+		rn.saveFiles(ctx, repository, present, limit)
 	}
 	commit(ctx, repository, present)
 	var results []*skep.DataBackup
 	for _, p := range pieces {
 		if p.err == nil && p.Path != "" && len(r.Command) == 0 {
-			p.err = w.checkLinks(ctx, p)
+			p.err = rn.checkLinks(ctx, p)
 		}
 		result := &skep.DataBackup{Id: p.Id, Method: p.method, SizeBytes: p.saved.Bytes, Files: &p.saved.Files, PausedSeconds: p.paused.Seconds()}
 		if p.err != nil {
@@ -78,8 +78,8 @@ func (w *Worker) save(ctx context.Context, repository restic.Repository, r *skep
 }
 
 // find reports whether the node has the data that the leader expects.
-func (w *Worker) find(ctx context.Context, p *piece) bool {
-	p.path, p.err = w.locate(ctx, p.NodeData)
+func (rn *Runner) find(ctx context.Context, p *piece) bool {
+	p.path, p.err = rn.locate(ctx, p.NodeData)
 	if p.err != nil {
 		return false
 	}
@@ -102,8 +102,8 @@ func checkVolumeID(mountpoint, expected string) error {
 }
 
 // checkLinks fails if a container writes to a path in a folder that a link leads out of it. The snapshot has only the link.
-func (w *Worker) checkLinks(ctx context.Context, p *piece) error {
-	writers, err := w.writers(ctx, p.NodeData)
+func (rn *Runner) checkLinks(ctx context.Context, p *piece) error {
+	writers, err := rn.writers(ctx, p.NodeData)
 	for _, c := range writers {
 		if source, target := linkedOut(c.Mounts, p.Path, p.path); source != "" {
 			return fmt.Errorf("it was saved without %s, which is a link to %s: mount that path instead, and list it in the service label %s",
@@ -135,7 +135,7 @@ func saveLive(ctx context.Context, repository restic.Repository, pieces []*piece
 }
 
 // saveFiles pauses the writers for at most limit, or not at all if that is 0.
-func (w *Worker) saveFiles(ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration) {
+func (rn *Runner) saveFiles(ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration) {
 	began := time.Now().Add(-timeResolution)
 	for _, p := range pieces {
 		p.began = began
@@ -144,7 +144,7 @@ func (w *Worker) saveFiles(ctx context.Context, repository restic.Repository, pi
 	if limit == 0 {
 		saveLive(ctx, repository, pieces, skep.BackupMethod_BACKUP_METHOD_LIVE)
 	} else {
-		w.saveConsistently(ctx, repository, pieces, limit)
+		rn.saveConsistently(ctx, repository, pieces, limit)
 	}
 	for _, p := range pieces {
 		if p.method != skep.BackupMethod_BACKUP_METHOD_UNCHANGED {
@@ -153,7 +153,7 @@ func (w *Worker) saveFiles(ctx context.Context, repository restic.Repository, pi
 	}
 }
 
-func (w *Worker) saveConsistently(ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration) {
+func (rn *Runner) saveConsistently(ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration) {
 	saveLive(ctx, repository, pieces, skep.BackupMethod_BACKUP_METHOD_INCONSISTENT)
 	// A file that was unreadable may have been in the middle of a change, so it gets a second chance.
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.saved.ID == "" })
@@ -166,7 +166,7 @@ func (w *Worker) saveConsistently(ctx context.Context, repository restic.Reposit
 		}
 		return
 	}
-	second, paused, err := w.savePaused(ctx, repository, pieces, limit)
+	second, paused, err := rn.savePaused(ctx, repository, pieces, limit)
 	for i, p := range pieces {
 		p.paused, p.err = paused, second[i].err
 		if err != nil {
@@ -189,7 +189,7 @@ type pass struct {
 func (p pass) needed() bool { return !p.idle && p.err == nil }
 
 // savePaused reads the pieces again while their writers are paused. After an error, none of the passes counts.
-func (w *Worker) savePaused(
+func (rn *Runner) savePaused(
 	ctx context.Context, repository restic.Repository, pieces []*piece, limit time.Duration,
 ) (passes []pass, paused time.Duration, _ error) {
 	passes = make([]pass, len(pieces))
@@ -197,10 +197,10 @@ func (w *Worker) savePaused(
 	for _, p := range pieces {
 		data = append(data, p.NodeData)
 	}
-	if err := w.EndPause(ctx); err != nil { // its containers would be taken for ones that a user has paused
+	if err := rn.EndPause(ctx); err != nil { // its containers would be taken for ones that a user has paused
 		return passes, 0, err
 	}
-	running, err := w.runningWriters(ctx, data)
+	running, err := rn.runningWriters(ctx, data)
 	if err != nil {
 		return passes, 0, err
 	}
@@ -208,13 +208,13 @@ func (w *Worker) savePaused(
 	for _, c := range running {
 		ids = append(ids, c.ID)
 	}
-	hold, err := w.recordedPause(ctx, ids, limit)
+	active, err := rn.recordedPause(ctx, ids, limit)
 	if err != nil {
 		return passes, 0, err
 	}
-	passes, steady := readAgain(hold.ctx, repository, pieces)
-	running, err = w.runningWriters(ctx, data)
-	switch paused, ended := hold.release(); {
+	passes, steady := readAgain(active.ctx, repository, pieces)
+	running, err = rn.runningWriters(ctx, data)
+	switch paused, ended := active.release(); {
 	case errors.Is(ended, errPauseExpired):
 		return passes, paused, overrunError{overrun(passes, limit)}
 	case ended != nil:
@@ -277,8 +277,8 @@ func readAgain(ctx context.Context, repository restic.Repository, pieces []*piec
 }
 
 // runningWriters omits containers that are already paused, so that the backup does not resume them.
-func (w *Worker) runningWriters(ctx context.Context, data []*skep.NodeData) ([]container.Summary, error) {
-	writers, err := w.writers(ctx, data...)
+func (rn *Runner) runningWriters(ctx context.Context, data []*skep.NodeData) ([]container.Summary, error) {
+	writers, err := rn.writers(ctx, data...)
 	return slices.DeleteFunc(writers, func(c container.Summary) bool { return c.State != container.StateRunning }), err
 }
 

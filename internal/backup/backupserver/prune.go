@@ -59,8 +59,8 @@ func (l *Leader) prune(ctx context.Context, repository Repository, h restic.Hist
 func recordPrune(plan *skep.BackupPlan, failure error, now time.Time) {
 	plan.PruneRequested = false
 	recordRetention(plan, failure)
-	checkMayPass := failure == nil && plan.CheckError != ""
-	if checkMayPass || errors.Is(failure, restic.ErrDamaged) {
+	mayBeRepaired := failure == nil && plan.CheckError != ""
+	if mayBeRepaired || errors.Is(failure, restic.ErrDamaged) {
 		plan.CheckDue = timestamppb.New(now)
 	}
 }

@@ -117,7 +117,7 @@ func (l *Leader) resume(ctx context.Context) (*skep.BackupPlan, error) {
 	if err != nil || !coverage.Plan(s).GetSchedule().GetSuspended() {
 		return coverage.Plan(s), err
 	}
-	mark, err := l.takeOver(ctx, keys.Repository)
+	mark, err := l.claimRepository(ctx, keys.Repository)
 	if err != nil {
 		return nil, model.Errorf(model.Precondition, "backups are still suspended: %w", err)
 	}
@@ -140,8 +140,8 @@ func (l *Leader) resume(ctx context.Context) (*skep.BackupPlan, error) {
 	return plan, err
 }
 
-// takeOver writes a manifest that is later than all others of the cluster.
-func (l *Leader) takeOver(ctx context.Context, repository *skep.BackupRepository) (*skep.BackupMark, error) {
+// claimRepository writes a manifest that is later than all others of the cluster.
+func (l *Leader) claimRepository(ctx context.Context, repository *skep.BackupRepository) (*skep.BackupMark, error) {
 	h, err := l.history(ctx, repository)
 	if err != nil {
 		return nil, err

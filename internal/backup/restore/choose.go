@@ -151,7 +151,7 @@ func nearest(series []*skep.BackupSnapshot, to *skep.BackupSnapshot) *skep.Backu
 // A dump is often much smaller than the files of its database, so it is compared only with dumps.
 func (p *planner) lastFull(chosen *skep.BackupSnapshot) *skep.BackupSnapshot {
 	series := slices.DeleteFunc(p.series(chosen.Name, chosen.DataId), func(s *skep.BackupSnapshot) bool {
-		return holdsOutput(s) != holdsOutput(chosen)
+		return containsOutput(s) != containsOutput(chosen)
 	})
 	for at := slices.Index(series, chosen); at > 0 && chosen.SizeBytes != nil; at-- {
 		if restic.Order(chosen).Sub(restic.Order(series[at])) > coverage.DropRetention {

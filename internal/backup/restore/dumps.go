@@ -36,7 +36,7 @@ func (p *planner) planLoads(
 		}
 		absent := slices.DeleteFunc(slices.Clone(written), present)
 		switch {
-		case !holdsOutput(dump):
+		case !containsOutput(dump):
 			continue
 		case len(written) == 0 && dump != snapshot: // the database itself is saved as files
 			for _, i := range command.Covers {
@@ -75,7 +75,7 @@ func (p *planner) filledByLoad(command *coverage.Command) []*coverage.Item {
 	var included, excluded []*coverage.Item
 	for _, i := range command.Covers {
 		switch m := p.mountOf(i); {
-		case m == nil, m.Readonly, holdsSocketsOrLogs(m.Target):
+		case m == nil, m.Readonly, containsSocketsOrLogs(m.Target):
 		case claims.Excluded(command.Service, m):
 			excluded = append(excluded, i)
 		default:
@@ -152,7 +152,7 @@ func (p *planner) refuseUnloadable() error {
 	for _, i := range p.ofStack {
 		switch s := p.backupOf([]*coverage.Item{i}, nil); {
 		case s == nil, i.Off, p.coveredElsewhere(i) != nil:
-		case !holdsOutput(s):
+		case !containsOutput(s):
 			commands = append(commands, restoreCommand(s))
 		case i.Output != nil && len(p.filledByLoad(i.Output.Command)) == 0:
 		case !i.Loadable():

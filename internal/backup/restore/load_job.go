@@ -93,7 +93,7 @@ func withoutLiveWrites(svc *api.Service, m *api.Mount, staged map[string]string)
 		return m
 	}
 	excludedVolume := m.Type == api.Mount_VOLUME && claims.Excluded(svc, m)
-	if !m.Readonly && (excludedVolume || holdsSocketsOrLogs(m.Target)) { // even a read-only socket would lead to the live database
+	if !m.Readonly && (excludedVolume || containsSocketsOrLogs(m.Target)) { // even a read-only socket would lead to the live database
 		return newVolume(m)
 	}
 	for name, tree := range staged { // a new node has this data nowhere else yet
@@ -106,8 +106,8 @@ func withoutLiveWrites(svc *api.Service, m *api.Mount, staged map[string]string)
 	return m
 }
 
-// holdsSocketsOrLogs reports whether a path in a container is a directory in which a database keeps such files.
-func holdsSocketsOrLogs(target string) bool {
+// containsSocketsOrLogs reports whether a path in a container is a directory in which a database keeps such files.
+func containsSocketsOrLogs(target string) bool {
 	isFile := path.Ext(target) != "" || strings.Contains(target, "/run/secrets")
 	return !isFile && (claims.Temporary(target) || claims.Within(target, "/var/log"))
 }

@@ -54,7 +54,7 @@ func (p step) advance(r *skep.VolumeRestore) {
 		}
 		return
 	}
-	if !holdsTasks(r) && p.AwaitsNode(r, transfer.Patience) {
+	if !blocksTasks(r) && p.AwaitsNode(r, transfer.Patience) {
 		return
 	}
 	if reason := p.against(r); reason != "" {
@@ -251,7 +251,7 @@ func (p step) moveClaims(r *skep.VolumeRestore) {
 		}
 		claims.NewIndex(p.Snapshot).Restored(p.Snapshot, claimed, d, to, r.VolumeIds[d.Name], p.Now).Plan(p.Snapshot, p.Out)
 	}
-	p.takeOverCopies(r)
+	p.inheritCopies(r)
 }
 
 // arrival says what a restore in its last phases waits for.

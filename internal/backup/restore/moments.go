@@ -45,8 +45,8 @@ func Apart(s *store.Snapshot, restores []*skep.VolumeRestore, manifestOf Manifes
 
 // dumpedFirst reports whether s is a dump that one run made before all the files, which thus have what it refers to.
 func dumpedFirst(s *skep.BackupSnapshot, all []*skep.BackupSnapshot) bool {
-	return holdsOutput(s) && !slices.ContainsFunc(all, func(o *skep.BackupSnapshot) bool {
-		earlierFiles := !holdsOutput(o) && o.Time.AsTime().Before(s.Time.AsTime())
+	return containsOutput(s) && !slices.ContainsFunc(all, func(o *skep.BackupSnapshot) bool {
+		earlierFiles := !containsOutput(o) && o.Time.AsTime().Before(s.Time.AsTime())
 		return earlierFiles || !restic.Order(o).Equal(restic.Order(s))
 	})
 }

@@ -21,7 +21,7 @@ func (p *planner) coveredElsewhere(i *coverage.Item) error {
 	}
 	source := i.Output.Command.Source
 	saved := slices.DeleteFunc(slices.Clone(p.snapshots), func(s *skep.BackupSnapshot) bool { return s.Name != source.Name || !restic.Good(s) })
-	if source == i || len(saved) == 0 || !holdsOutput(last(saved)) {
+	if source == i || len(saved) == 0 || !containsOutput(last(saved)) {
 		return nil
 	}
 	return fmt.Errorf("%s is covered by %s: get that with '%s'",
@@ -32,7 +32,7 @@ func (p *planner) coveredElsewhere(i *coverage.Item) error {
 func (p *planner) fetchCommand(name string) string {
 	command := fmt.Sprintf("swarmctl volume restore %s --as %s", escape.Argument(name), p.freeName(name))
 	for _, s := range slices.Backward(p.snapshots) {
-		if p.run != nil && s.Name == name && holdsOutput(s) && !s.Foreign {
+		if p.run != nil && s.Name == name && containsOutput(s) && !s.Foreign {
 			return fmt.Sprintf("%s --snapshot %.*s", command, shortID, s.Id)
 		}
 	}
@@ -49,7 +49,7 @@ func (p *planner) freeName(output string) string {
 	return name
 }
 
-func holdsOutput(s *skep.BackupSnapshot) bool {
+func containsOutput(s *skep.BackupSnapshot) bool {
 	return s.GetMethod() == skep.BackupMethod_BACKUP_METHOD_OUTPUT
 }
 
@@ -57,7 +57,7 @@ func holdsOutput(s *skep.BackupSnapshot) bool {
 func (p *planner) needsNewVolume(output *skep.BackupSnapshot, i *coverage.Item) error {
 	text := fmt.Sprintf("snapshot %.*s holds the output of a command, which cannot replace any files: add --as %s "+
 		"to get a volume with that output as a file", shortID, output.Id, p.freeName(output.Name))
-	if files := slices.DeleteFunc(p.series(output.Name, output.DataId), holdsOutput); len(files) > 0 {
+	if files := slices.DeleteFunc(p.series(output.Name, output.DataId), containsOutput); len(files) > 0 {
 		text += fmt.Sprintf("; the latest snapshot with the files of %s is %s", coverage.Title(output.Name), describeSnapshot(last(files)))
 	}
 	if i != nil && i.Output != nil && !i.Loadable() {

@@ -75,8 +75,8 @@ func beforeExchange(r *skep.VolumeRestore) bool {
 	return r.Phase == skep.VolumeRestore_FETCHING || r.Phase == skep.VolumeRestore_STOPPING
 }
 
-// holdsTasks reports whether r keeps the tasks that write to its data from running.
-func holdsTasks(r *skep.VolumeRestore) bool {
+// blocksTasks reports whether r keeps the tasks that write to its data from running.
+func blocksTasks(r *skep.VolumeRestore) bool {
 	return r.Phase != skep.VolumeRestore_FETCHING && r.Phase != skep.VolumeRestore_STARTING && !ended(r)
 }
 

@@ -164,7 +164,7 @@ func (p *planner) planNamed() (err error) {
 	switch {
 	case p.request.As != "":
 		return p.planBeside(group, snapshot, p.request.As)
-	case holdsOutput(snapshot) && !item.Loadable():
+	case containsOutput(snapshot) && !item.Loadable():
 		return p.needsNewVolume(snapshot, item)
 	case item != nil:
 		return p.planGroup(group, item, snapshot)
@@ -257,7 +257,7 @@ func (p *planner) asFlag(s *skep.BackupSnapshot, item *coverage.Item) string {
 	switch {
 	case p.request.As != "":
 		return " --as " + escape.Argument(p.request.As)
-	case holdsOutput(s) && !item.Loadable():
+	case containsOutput(s) && !item.Loadable():
 		return " --as " + coverage.OutputVolume(s.Name)
 	}
 	return ""
@@ -296,7 +296,7 @@ func (p *planner) planBeside(group []*coverage.Item, snapshot *skep.BackupSnapsh
 	if used || claims.NewIndex(p.s).Volume(to.GetId(), name) != nil {
 		return fmt.Errorf("%s exists already, or holds the data of a service: choose another name with --as", coverage.Title(name))
 	}
-	if holdsOutput(snapshot) && path.IsAbs(name) {
+	if containsOutput(snapshot) && path.IsAbs(name) {
 		p.warn("snapshot %.*s holds the output of a command, so %s will be a file, and not a folder", shortID, snapshot.Id, name)
 	}
 	return p.add(&skep.VolumeRestore{To: endpointOf(to), Beside: true, Data: []*skep.NodeData{dataAt(name, snapshot)}})
@@ -334,7 +334,7 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 			continue
 		case covered:
 			p.warn("%s starts empty, because the dump of its service does not fill it", coverage.Title(i.Name))
-		case i == named && holdsOutput(snapshot):
+		case i == named && containsOutput(snapshot):
 			return p.needsNewVolume(snapshot, i)
 		case i == named:
 			d.Snapshot = snapshot

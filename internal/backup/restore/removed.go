@@ -81,7 +81,7 @@ func (p *planner) planRemoved() error {
 	var restores []*skep.VolumeRestore
 	var dumps []*skep.BackupSnapshot
 	for _, s := range saved {
-		if holdsOutput(s) {
+		if containsOutput(s) {
 			dumps = append(dumps, s)
 			continue
 		}

@@ -171,7 +171,7 @@ func (p *planner) planDeleted() error {
 		if svc == nil {
 			continue
 		}
-		if holdsOutput(s) {
+		if containsOutput(s) {
 			return fmt.Errorf("volume %s is no longer claimed, so its dump cannot be loaded: roll back without --with-data, "+
 				"so that service %s creates it, and repeat this command", s.Name, store.NameOf(svc))
 		}

@@ -27,7 +27,7 @@ func Unaccounted(s *store.Snapshot, snapshots []*skep.BackupSnapshot, latest *sk
 		}
 		named[snapshot.DataId] = true
 		command := "swarmctl volume restore " + escape.Argument(snapshot.Name)
-		if holdsOutput(snapshot) {
+		if containsOutput(snapshot) {
 			command = coverage.FetchCommand(snapshot.Name)
 		}
 		p.refuse(fmt.Errorf("%s of node %s has a backup, but %s: to bring it back, run '%s --snapshot %.*s'",

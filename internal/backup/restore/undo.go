@@ -124,8 +124,8 @@ func (p *planner) undo(earlier *skep.VolumeRestore) error {
 	return p.add(r)
 }
 
-// takeOverCopies takes the replaced copies from the restore that r has undone: they now hold what r has replaced.
-func (p step) takeOverCopies(r *skep.VolumeRestore) {
+// inheritCopies takes the replaced copies from the restore that r has undone: they now hold what r has replaced.
+func (p step) inheritCopies(r *skep.VolumeRestore) {
 	if earlier, exists := collection.VolumeRestores().Get(p.Snapshot, state.VolumeRestoreID(r.Undoes)); exists && !isReturn(r) {
 		earlier.Replaced, earlier.ReplacedCopies = nil, nil
 		p.Put(earlier)

@@ -24,8 +24,8 @@ type Home struct {
 // Homes returns the places of the data of t. The first home decides the node. The claims of the task's own slot come
 // first, then the claims of other slots (those with Held first), then those of jobs, and last the unclaimed volumes.
 //
-// The task waits for a home if its service [WaitsForData], or if a move or a restore requires it (heldByMove,
-// heldForRestore). Unless the service has chosen leave-behind by its own label, the task also waits for an [Outdated] or
+// The task waits for a home if its service [WaitsForData], or if a move or a restore requires it (blockedByMove,
+// blockedByRestore). Unless the service has chosen leave-behind by its own label, the task also waits for an [Outdated] or
 // [Ambiguous] copy. So does a task without a claim of its own that follows a service which waits for its data.
 func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	svc, _ := s.Services.Get(t.GetServiceId())
@@ -47,7 +47,7 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 		followsHeld := !settled && !ofJob(h.Claim) && WaitsForData(s, owner)
 		undecided := h.State.rule().start == waitsUnlessLeaveBehind
 		heldByDefault := !choseLeaveBehind(svc) && (followsHeld || undecided)
-		homes[i].Held = holds || heldByDefault || heldByMove(s, t, h) || heldForRestore(s, t, h)
+		homes[i].Held = holds || heldByDefault || blockedByMove(s, t, h) || blockedByRestore(s, t, h)
 	}
 	slices.SortStableFunc(homes, func(a, b Home) int {
 		return cmp.Or(compareBool(!own(a), !own(b)), compareBool(ofJob(a.Claim), ofJob(b.Claim)),

@@ -77,12 +77,12 @@ func isHeldService(s *store.Snapshot, m *skep.VolumeMove, t *api.Task) bool {
 func moveOf(s *store.Snapshot, t *api.Task) *skep.VolumeMove {
 	var found *skep.VolumeMove
 	for _, m := range collection.VolumeMoves().All(s) {
-		holdsTasks := m.Phase != skep.VolumeMove_COPYING
+		blocksTasks := m.Phase != skep.VolumeMove_COPYING
 		if m.Phase == skep.VolumeMove_ENDED {
-			holdsTasks = isHeldService(s, m, t)
+			blocksTasks = isHeldService(s, m, t)
 		}
 		isEarliest := found == nil || m.Phase < found.Phase
-		if holdsTasks && isEarliest && (MovedVolume(s, m, t) != "" || takesAlong(s, m, t)) {
+		if blocksTasks && isEarliest && (MovedVolume(s, m, t) != "" || takesAlong(s, m, t)) {
 			found = m
 		}
 	}
@@ -107,12 +107,12 @@ func AwaitedMove(s *store.Snapshot, t *api.Task) string {
 	return "its service is being moved to node " + m.To.Hostname
 }
 
-// heldByMove reports whether t waits for h because of a move, whatever its policy. For example, a move stops a database,
+// blockedByMove reports whether t waits for h because of a move, whatever its policy. For example, a move stops a database,
 // and another task takes the freed memory. The database must then wait, and not start empty on another node.
 //
 // The result is true during the move. Afterwards it stays true, without a time limit, while the slot's last placed task
 // is one that was stopped for its data and the node of h is not lost.
-func heldByMove(s *store.Snapshot, t *api.Task, h Home) bool {
+func blockedByMove(s *store.Snapshot, t *api.Task, h Home) bool {
 	if moveOf(s, t) != nil {
 		return true
 	}

@@ -85,9 +85,9 @@ func Restores(s *store.Snapshot, name string) []*skep.VolumeRestore {
 	})
 }
 
-// heldForRestore reports whether t waits for h whatever its policy, because a backup of the data is being restored
+// blockedByRestore reports whether t waits for h whatever its policy, because a backup of the data is being restored
 // or is expected to be. The latter holds in a restored swarm with backups, until the nodes have confirmed the claim.
-func heldForRestore(s *store.Snapshot, t *api.Task, h Home) bool {
+func blockedByRestore(s *store.Snapshot, t *api.Task, h Home) bool {
 	_, hasBackups := s.Resources.Get(state.BackupPlanKind)
 	return hasBackups && (FromBackup(h.Claim) || restoreOf(s, t) != nil)
 }

@@ -46,7 +46,7 @@ type FolderResult struct {
 	someWait bool
 }
 
-// NewFolderGate returns the gate of a node. If ask is nil, it holds no task.
+// NewFolderGate returns the gate of a node. If ask is nil, it blocks no task.
 func NewFolderGate(s *store.Store, ask swarmds.Ask, log *slog.Logger, nodeID string) *FolderGate {
 	return &FolderGate{
 		store: s, ask: ask, log: log, nodeID: nodeID, opened: time.Now(),
@@ -54,8 +54,8 @@ func NewFolderGate(s *store.Store, ask swarmds.Ask, log *slog.Logger, nodeID str
 	}
 }
 
-// Holds reports whether t must not start before it has passed a check. It does not block.
-func (g *FolderGate) Holds(s *store.Snapshot, t *api.Task) bool {
+// Blocks reports whether t must not start before it has passed a check. It does not block.
+func (g *FolderGate) Blocks(s *store.Snapshot, t *api.Task) bool {
 	if g.ask == nil || !claims.AboutToStart(t) || g.passed[t.GetId()] {
 		return false
 	}
@@ -76,13 +76,13 @@ func (g *FolderGate) machine(s *store.Snapshot) pair.Machine {
 	return pair.MachineOf(s.Nodes.Get, n)
 }
 
-// Check begins a check of the held tasks, which are keyed by ID, unless there are none or a check is running.
-func (g *FolderGate) Check(ctx context.Context, held map[string]*api.Task) {
-	if g.checking || len(held) == 0 {
+// Check begins a check of the blocked tasks, which are keyed by ID, unless there are none or a check is running.
+func (g *FolderGate) Check(ctx context.Context, blocked map[string]*api.Task) {
+	if g.checking || len(blocked) == 0 {
 		return
 	}
 	g.checking = true
-	tasks, delay := slices.Collect(maps.Values(held)), time.Until(g.nextCheck)
+	tasks, delay := slices.Collect(maps.Values(blocked)), time.Until(g.nextCheck)
 	g.running.Go(func() {
 		select {
 		case <-time.After(delay):
@@ -95,7 +95,7 @@ func (g *FolderGate) Check(ctx context.Context, held map[string]*api.Task) {
 // Results delivers the outcome of each check, which the caller must pass to [FolderGate.Take].
 func (g *FolderGate) Results() <-chan FolderResult { return g.results }
 
-// Take ends a check. [FolderGate.Holds] is false from now on for the tasks that have passed.
+// Take ends a check. [FolderGate.Blocks] is false from now on for the tasks that have passed.
 func (g *FolderGate) Take(r FolderResult) {
 	g.checking = false
 	s := g.store.Read()

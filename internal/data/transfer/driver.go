@@ -31,7 +31,7 @@ type Record interface {
 	GetStaged() bool
 }
 
-// Driver runs the operations of one kind. All fields but HoldsTasks, Idle and WakesIdle are required.
+// Driver runs the operations of one kind. All fields but BlocksTasks, Idle and WakesIdle are required.
 type Driver[R Record] struct {
 	// Name is "volume move" or "volume restore".
 	Name string
@@ -44,8 +44,8 @@ type Driver[R Record] struct {
 	// Phase returns the name of the phase of a record, and Ended whether that is the last.
 	Phase func(R) string
 	Ended func(R) bool
-	// HoldsTasks reports whether an operation that has ended still has tasks to release.
-	HoldsTasks func(R) bool
+	// BlocksTasks reports whether an operation that has ended still has tasks to release.
+	BlocksTasks func(R) bool
 	// Needs returns the nodes that take part in the phase of a record.
 	Needs func(R) []*skep.MoveEndpoint
 	// End ends an operation, which lets its tasks start. failure is empty if it has succeeded.
@@ -97,7 +97,7 @@ func (d *Driver[R]) isActive(r R) bool {
 	if !d.Ended(r) || r.GetStaged() {
 		return true
 	}
-	return d.HoldsTasks != nil && d.HoldsTasks(r)
+	return d.BlocksTasks != nil && d.BlocksTasks(r)
 }
 
 // Step is one call of the loop.

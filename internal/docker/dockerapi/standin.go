@@ -41,7 +41,7 @@ func (h *Handler) standInForNextTask(svc *api.Service) *api.Service {
 // standInTask has the virtual IPs of svc. Traefik demands an address even if it dials a name, or nothing.
 func standInTask(s *store.Snapshot, svc *api.Service) *api.Task {
 	t := &api.Task{Id: svc.Id + standInSuffix, ServiceId: svc.Id + standInSuffix}
-	for _, network := range site.NetworkHolder(s, svc).GetSpec().GetTask().GetNetworks() {
+	for _, network := range site.NetworkProvider(s, svc).GetSpec().GetTask().GetNetworks() {
 		address := "255.255.255.255/32"
 		for _, ip := range svc.GetEndpoint().GetVirtualIps() {
 			if ip.GetNetworkId() == network.GetTarget() {

@@ -65,7 +65,7 @@ func (h *Handler) rememberPoll(ctx context.Context, before *store.Snapshot, p *p
 
 // withRoutes returns the services of list as Traefik has to see them. It modifies them.
 func (h *Handler) withRoutes(ctx context.Context, list func() ([]*api.Service, error)) ([]*api.Service, error) {
-	h.hold(ctx)
+	h.awaitRouteChange(ctx)
 	var before *store.Snapshot
 	if st := h.store(); st != nil {
 		before = st.Read()

@@ -14,7 +14,7 @@ func TestInputOutlastsAKilledShim(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer theirs.Close()
-	held, err := hold(ours)
+	held, err := keepOpen(ours)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func run() (int, error) {
 		return statusFailed, err
 	}
 	defer ours.Close() // also keeps the garbage collector from closing it earlier
-	input, err := hold(ours)
+	input, err := keepOpen(ours)
 	if err != nil {
 		return statusFailed, fmt.Errorf("prepare the task's input: %w", err)
 	}

@@ -85,9 +85,9 @@ func waitText(t *api.Task) string {
 		return "waiting for a node"
 	case state.BlockedOnHost(t), claims.AwaitsDisk(t):
 		return status.GetErr()
-	case state.AwaitsExchange(t) && state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
+	case state.AwaitsHostSettings(t) && state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
 		return "waiting for the network of " + state.HostSettingsOf(t.GetSpec()).NetworkOf
-	case state.AwaitsExchange(t), state.HeldForHost(t) && status.GetState() == api.TaskState_READY:
+	case state.AwaitsHostSettings(t), state.BlockedByHostSettings(t) && status.GetState() == api.TaskState_READY:
 		return status.GetMessage()
 	case state.DueForFiles(t):
 		return "waiting for swarmd to give it the files of its last container"

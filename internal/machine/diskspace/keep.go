@@ -27,7 +27,7 @@ const (
 // as soon as it has a task, and within announceInterval that one is no longer needed.
 func (s *Server) announcePinnedImages(ctx context.Context) {
 	var announced atomic.Pointer[[]string] // nil while there is no node to tell
-	isNews := func(change store.Change) bool {
+	hasUnannouncedImage := func(change store.Change) bool {
 		task, isTask := change.New.(*api.Task)
 		if !isTask || change.Old != nil {
 			return false
@@ -35,7 +35,7 @@ func (s *Server) announcePinnedImages(ctx context.Context) {
 		image, known := task.GetSpec().GetContainer().GetImage(), announced.Load()
 		return needsKeeperTag(image) && (known == nil || !slices.Contains(*known, image))
 	}
-	_, changes := s.Store.SubscribeWhere(isNews, 1, store.KindKey(store.KindTask))
+	_, changes := s.Store.SubscribeWhere(hasUnannouncedImage, 1, store.KindKey(store.KindTask))
 	defer changes.Close()
 	for {
 		snapshot, next := s.Store.Read(), announceInterval

@@ -24,8 +24,8 @@ type member struct {
 	*skep.ProbedNode
 	machine pair.Machine
 
-	exchange func(*skep.ManagerMessage) (*skep.NodeMessage, error)
-	hangUp   context.CancelFunc
+	roundTrip func(*skep.ManagerMessage) (*skep.NodeMessage, error)
+	hangUp    context.CancelFunc
 	// outbox holds the probes of the next step.
 	outbox []*skep.Probe
 	// seen is the answer to the latest step.
@@ -65,7 +65,7 @@ func active(members []*member) []*member {
 // step sends a step and returns the answer, or nil after a failure.
 func (m *member) step(step *skep.NodeProbe) *skep.NodeProbed {
 	timeout := time.AfterFunc(stepTimeout, m.hangUp)
-	reply, err := m.exchange(&skep.ManagerMessage{Message: &skep.ManagerMessage_Probe{Probe: step}})
+	reply, err := m.roundTrip(&skep.ManagerMessage{Message: &skep.ManagerMessage_Probe{Probe: step}})
 	switch {
 	case !timeout.Stop():
 		m.Error = fmt.Sprintf("its swarmd sent no reply within %v", stepTimeout)

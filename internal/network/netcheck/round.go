@@ -39,7 +39,7 @@ func (r *round) run(ctx context.Context, converse Converse, turn int, watched []
 	r.each(func(m *member) {
 		var own context.Context
 		own, m.hangUp = context.WithCancel(ctx)
-		m.exchange = converse(own, m.machine)
+		m.roundTrip = converse(own, m.machine)
 		m.greet(&skep.NodeProbe{Round: r.number, PublishedPorts: r.published})
 	})
 	links := withTunnels(chooseLinks(active(r.members), turn, watched), r.tunnels)

@@ -228,7 +228,7 @@ type Warning struct {
 	Message string
 	// Variable, if set, is the name in Message. Others may have the same message but for their names.
 	Variable string
-	// Always is set if the warning says what a deploy does, so it is news even if the last deploy had it too.
+	// Always is set if the warning says what a deploy does, so it is shown even if the last deploy had it too.
 	Always bool
 	// Neutral is set if the project normally works as it is, so the user need not act.
 	Neutral bool

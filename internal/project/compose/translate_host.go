@@ -73,7 +73,7 @@ func (s serviceTranslator) takeHostSettings() {
 	h.UsernsMode = take("userns_mode", s.UserNSMode == "host", &s.UserNSMode)
 	h.Cgroup = take("cgroup", s.Cgroup == "host", &s.Cgroup)
 	h.Runtime = take("runtime", s.Runtime != "" && s.Runtime != "runc", &s.Runtime)
-	if h.String() != "" { // these usual defaults are no reason for an exchange, but an engine may have others
+	if h.String() != "" { // these usual defaults are no reason for a recreation, but an engine may have others
 		h.Cgroup = cmp.Or(h.Cgroup, take("cgroup", s.Cgroup != "", &s.Cgroup))
 		h.Runtime = cmp.Or(h.Runtime, take("runtime", s.Runtime != "", &s.Runtime))
 	}

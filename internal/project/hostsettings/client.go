@@ -23,15 +23,15 @@ func (m *machine) advanceClient(ctx context.Context, t *api.Task) {
 	case state.NetworkOwner(t) == "":
 		m.bind(ctx, s, t)
 	case !exists || hasLostOwner(s, t): // the Coordinator stops it
-	case state.AwaitsExchange(t):
-		m.exchange(ctx, t)
+	case state.AwaitsHostSettings(t):
+		m.recreate(ctx, t)
 	case claims.AwaitsDisk(t): // it was prepared before a reboot, and the dispatcher cannot keep swarmd from starting it
 	case t.GetDesiredState() > api.TaskState_READY && !state.AwaitsFiles(t):
 		m.start(ctx, t, owner)
 	}
 }
 
-// bind stores the owner of t before the exchange, so that a repeated exchange has the same one.
+// bind stores the owner of t before the recreation, so that a repeated recreation has the same one.
 func (m *machine) bind(ctx context.Context, s *store.Snapshot, t *api.Task) {
 	owner, obstacle := ownerFor(s, t)
 	m.edit(ctx, t, func(t *api.Task) {
@@ -42,7 +42,7 @@ func (m *machine) bind(ctx context.Context, s *store.Snapshot, t *api.Task) {
 	})
 }
 
-// ownerFor returns the newest exchanged task of the owner on the node of a client. Otherwise it returns nil, and an
+// ownerFor returns the newest recreated task of the owner on the node of a client. Otherwise it returns nil, and an
 // obstacle unless such a task is on its way.
 func ownerFor(s *store.Snapshot, client *api.Task) (owner *api.Task, obstacle string) {
 	name := state.HostSettingsOf(client.GetSpec()).NetworkOf
@@ -60,7 +60,7 @@ func ownerFor(s *store.Snapshot, client *api.Task) (owner *api.Task, obstacle st
 			continue
 		}
 		obstacle = ""
-		if !state.HeldForHost(t) && (owner == nil || model.ByCreation(t, owner) > 0) {
+		if !state.BlockedByHostSettings(t) && (owner == nil || model.ByCreation(t, owner) > 0) {
 			owner = t
 		}
 	}

@@ -38,9 +38,9 @@ type swarm struct {
 	refusal   string
 	taken     []*skep.LocalNetwork
 	client    skep.NodeHostReply_Client
-	exchanged []*skep.ContainerExchange
+	recreated []*skep.ContainerExchange
 	cleanup   *skep.HostCleanup
-	// stalled holds back the exchange of a task, or with "" the clean-up, until its channel is closed.
+	// stalled holds back the recreation of a task, or with "" the clean-up, until its channel is closed.
 	stalled map[string]chan struct{}
 }
 
@@ -79,7 +79,7 @@ func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage)
 			reply.Lacking = []string{string(stick)}
 		}
 	case *skep.NodeHostRequest_Exchange:
-		s.exchanged, reply.Refusal = append(s.exchanged, step.Exchange), s.refusal
+		s.recreated, reply.Refusal = append(s.recreated, step.Exchange), s.refusal
 		reply.Networks = s.taken
 	case *skep.NodeHostRequest_Start:
 		reply.Client = s.client
@@ -125,7 +125,7 @@ func (s *swarm) edit(id string, change func(*api.Task)) {
 // report is what the dispatcher does with a status.
 func (s *swarm) report(id string, reached api.TaskState) {
 	s.edit(id, func(t *api.Task) {
-		if status := Hold(t, &api.TaskStatus{State: reached}); status != nil {
+		if status := StatusToStore(t, &api.TaskStatus{State: reached}); status != nil {
 			t.Status = status
 		}
 	})
@@ -176,8 +176,8 @@ func TestTaskWaitsForSwarmdAndItsDevice(t *testing.T) {
 		s.expect("hub1", "PREPARING told READY node engine lacks device /dev/stick")
 		s.after(func() { s.unplugged = false })
 		s.expect("hub1", "READY told RUNNING")
-		if len(s.exchanged) != 1 || !slices.Contains(s.exchanged[0].Endpoints[0].Aliases, "tasks.hub") {
-			t.Errorf("got the exchanges %v", s.exchanged)
+		if len(s.recreated) != 1 || !slices.Contains(s.recreated[0].Endpoints[0].Aliases, "tasks.hub") {
+			t.Errorf("got the exchanges %v", s.recreated)
 		}
 	})
 }
@@ -251,7 +251,7 @@ func TestClientFollowsItsOwner(t *testing.T) {
 		s.expect("app1", "PREPARING told READY service vpn, whose network it uses, has no task on this node")
 		s.deploy("vpn", state.HostSettings{SharesNetwork: true})
 		s.expect("app1", "READY told READY")
-		if x := s.exchanged[1]; x.NetworkOf != "vpn.1.vpn1" || len(x.Endpoints) > 0 {
+		if x := s.recreated[1]; x.NetworkOf != "vpn.1.vpn1" || len(x.Endpoints) > 0 {
 			t.Errorf("got the exchange %v", x)
 		}
 		s.after(func() { s.client = skep.NodeHostReply_STARTING })

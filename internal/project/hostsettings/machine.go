@@ -108,15 +108,15 @@ func (m *machine) advance(ctx context.Context, t *api.Task, lacking []state.Need
 	case yieldsAddress(m.Store.Read(), t, time.Now()):
 		m.noteObstacle(ctx, t, "")
 	default:
-		m.exchange(ctx, t)
+		m.recreate(ctx, t)
 	}
 }
 
 // awaitsSwarmd reports whether t, which may be nil, is wanted, has its placeholder, and is not yet left to its engine.
 func awaitsSwarmd(t *api.Task) bool {
 	reached := t.GetStatus().GetState()
-	prepared := state.AwaitsExchange(t) || reached == api.TaskState_READY || reached == api.TaskState_STARTING
-	return prepared && state.HeldForHost(t) && model.Wanted(state.DesiredOnNode(t))
+	prepared := state.AwaitsHostSettings(t) || reached == api.TaskState_READY || reached == api.TaskState_STARTING
+	return prepared && state.BlockedByHostSettings(t) && model.Wanted(state.DesiredOnNode(t))
 }
 
 // survey asks for the needs that the machine lacks, and records them. Unless that is urgent or due, it does nothing.
@@ -141,9 +141,9 @@ func (m *machine) survey(ctx context.Context, needs []state.Need, urgent bool) (
 	return lacking, nil
 }
 
-// exchange has the node replace the placeholder of t.
-func (m *machine) exchange(ctx context.Context, t *api.Task) {
-	request, err := exchangeOf(m.Store.Read(), t)
+// recreate has the node replace the placeholder of t.
+func (m *machine) recreate(ctx context.Context, t *api.Task) {
+	request, err := recreationOf(m.Store.Read(), t)
 	if err != nil {
 		m.edit(ctx, t, func(t *api.Task) { setState(t, api.TaskState_REJECTED, "preparing", err.Error()) })
 		return

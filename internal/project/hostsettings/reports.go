@@ -12,20 +12,20 @@ import (
 
 // This file answers what an engine says about a task with host settings.
 
-// Hold returns the status to store when a node reports one, or nil if the report changes nothing.
-func Hold(stored *api.Task, reported *api.TaskStatus) *api.TaskStatus {
+// StatusToStore returns the status to store when a node reports one, or nil if the report changes nothing.
+func StatusToStore(stored *api.Task, reported *api.TaskStatus) *api.TaskStatus {
 	if reported.GetState() != api.TaskState_READY || !state.HasHostSettings(stored.GetSpec()) {
 		return reported
 	}
-	if state.AwaitsExchange(stored) || stored.GetStatus().GetState() >= api.TaskState_READY {
+	if state.AwaitsHostSettings(stored) || stored.GetStatus().GetState() >= api.TaskState_READY {
 		return nil // an engine repeats its reports to each new leader
 	}
 	status := model.Shallow(reported)
-	status.State, status.Message = api.TaskState_PREPARING, state.AwaitingExchange
+	status.State, status.Message = api.TaskState_PREPARING, state.AwaitingHostSettings
 	return status
 }
 
-// Attachment completes the attachment that a node has requested, if it is for the exchanged container of a task that
+// Attachment completes the attachment that a node has requested, if it is for the recreated container of a task that
 // is starting there. It reports whether it has. The network then need not be attachable.
 func Attachment(s *store.Snapshot, attachment *api.Task) bool {
 	requested := attachment.GetSpec().GetNetworks()[0]
@@ -45,11 +45,11 @@ func Attachment(s *store.Snapshot, attachment *api.Task) bool {
 	return false
 }
 
-// isStarting reports whether the engine of t, which may be nil, is allowed to start its exchanged container and has not
+// isStarting reports whether the engine of t, which may be nil, is allowed to start its recreated container and has not
 // reported that it runs.
 func isStarting(t *api.Task) bool {
-	exchanged := state.HasHostSettings(t.GetSpec()) && !state.HeldForHost(t)
-	return exchanged && t.GetStatus().GetState() < api.TaskState_RUNNING && !state.KeptStarting(t)
+	recreated := state.HasHostSettings(t.GetSpec()) && !state.BlockedByHostSettings(t)
+	return recreated && t.GetStatus().GetState() < api.TaskState_RUNNING && !state.KeptStarting(t)
 }
 
 // isSpent reports whether an attachment has served its purpose. If it stayed until its task ends, the engine would remove

@@ -19,9 +19,9 @@ import (
 // containerName returns the name by which an engine's agent finds the container of t.
 func containerName(t *api.Task) string { return template.New(t, template.Node{}).Task.Name }
 
-// exchangeOf returns everything that an engine gives a task's container but does not show in its API. The settings
+// recreationOf returns everything that an engine gives a task's container but does not show in its API. The settings
 // come from the stored spec, never from the container, whose labels an image can supply.
-func exchangeOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, error) {
+func recreationOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, error) {
 	settings, err := state.ParseHostSettings(state.HostSettingsText(t.GetSpec()))
 	if err != nil {
 		return nil, fmt.Errorf("read its host settings: %w", err)

@@ -23,7 +23,7 @@ func (s *swarm) stall(ctx context.Context, r *skep.NodeHostRequest) {
 	}
 }
 
-func TestSlowExchangeHoldsUpNoOther(t *testing.T) {
+func TestSlowRecreationBlocksNoOther(t *testing.T) {
 	t.Parallel()
 	inSwarm(t, func(t *testing.T, s *swarm) {
 		resume := make(chan struct{})
@@ -40,8 +40,8 @@ func TestSlowExchangeHoldsUpNoOther(t *testing.T) {
 			t.Errorf("the clean-up %v does not spare the exchange in progress", s.cleanup)
 		}
 		s.after(func() { close(resume) })
-		if slices.Contains(s.cleanup.Live, "slow1") || len(s.exchanged) != 2*maxSteps+1 {
-			t.Errorf("got the clean-up %v after %d exchanges", s.cleanup, len(s.exchanged))
+		if slices.Contains(s.cleanup.Live, "slow1") || len(s.recreated) != 2*maxSteps+1 {
+			t.Errorf("got the clean-up %v after %d exchanges", s.cleanup, len(s.recreated))
 		}
 	})
 }

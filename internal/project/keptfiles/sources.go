@@ -67,7 +67,7 @@ func sourcesAmong(s *store.Snapshot, earlier []*api.Task, heir *api.Task) (sourc
 	displaced := map[string]bool{state.Replaces(heir): true}
 	for _, t := range slices.Backward(earlier) {
 		if !model.TasksOfSameGeneration(t, heir) {
-			if heldSlot(t, displaced) {
+			if occupiedSlot(t, displaced) {
 				break // heir belongs to a rollback, which starts clean
 			}
 			continue
@@ -85,9 +85,9 @@ func sourcesAmong(s *store.Snapshot, earlier []*api.Task, heir *api.Task) (sourc
 	return sources
 }
 
-// heldSlot reports whether t has run in place of the tasks before it. The new task of a start-first update that was
+// occupiedSlot reports whether t has run in place of the tasks before it. The new task of a start-first update that was
 // undone has not. displaced has the IDs of the tasks that later updates have replaced.
-func heldSlot(t *api.Task, displaced map[string]bool) bool {
+func occupiedSlot(t *api.Task, displaced map[string]bool) bool {
 	if state.StagedFor(t) != "" && hasRun(t) {
 		return true
 	}

@@ -53,7 +53,7 @@ func Apply(t *api.Task) *api.Task {
 }
 
 func applies(spec *api.ServiceSpec, t *api.Task) bool {
-	if state.HasHostSettings(t.GetSpec()) { // the engine registers the names of an exchanged container at its start
+	if state.HasHostSettings(t.GetSpec()) { // the engine registers the names of a recreated container at its start
 		return false
 	}
 	return state.IsProject(spec) && spec.GetReplicated().GetReplicas() == 1 && t.GetSpec().GetContainer() != nil

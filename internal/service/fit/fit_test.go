@@ -39,7 +39,7 @@ func TestPairSharesAllButGenericResources(t *testing.T) {
 	}
 	for name, c := range cases {
 		fits := func() bool { return room.HasResources(&c.needs) && room.HasPorts(&c.needs) }
-		room.Partner.Hold(task)
+		room.Partner.Occupy(task)
 		if got := fits(); got != c.beside {
 			t.Errorf("%s: fits beside the task: %t, want %t", name, got, c.beside)
 		}

@@ -36,9 +36,9 @@ func Total(n *api.Node, tasks []*api.Task) *Room {
 	r.SetCapacity(n)
 	for _, t := range tasks {
 		if t.GetNodeId() == n.GetId() {
-			r.Hold(t)
+			r.Occupy(t)
 		} else {
-			r.Partner.Hold(t)
+			r.Partner.Occupy(t)
 		}
 	}
 	return r
@@ -63,14 +63,14 @@ func (r *Room) SetCapacity(n *api.Node) {
 	r.totalCPU, r.totalMemory, r.totalGeneric = has.GetNanoCpus(), has.GetMemoryBytes(), has.GetGeneric()
 }
 
-// Hold counts what t holds, even if that exceeds the capacity.
-func (r *Room) Hold(t *api.Task) {
+// Occupy counts what t holds, even if that exceeds the capacity.
+func (r *Room) Occupy(t *api.Task) {
 	r.add(t, 1)
 	r.generic.Take(t.GetAssignedGenericResources())
 	r.trackSuccession(t, true)
 }
 
-// Release undoes Hold.
+// Release undoes Occupy.
 func (r *Room) Release(t *api.Task) {
 	r.add(t, -1)
 	r.generic.Give(t.GetAssignedGenericResources())

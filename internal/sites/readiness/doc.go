@@ -2,7 +2,7 @@
 // rules.go has the decisions, package verdict judges the answers and keeps the time, and docs/reference/deploy-checks.md states
 // them for users. It also ends the only replica with data that has failed its health check for too long.
 //
-// An engine reports a task without a health check as RUNNING as soon as its process exists. [Hold] changes that report
+// An engine reports a task without a health check as RUNNING as soon as its process exists. [TaskToStore] changes that report
 // before the dispatcher stores it, and the [Watcher] stores RUNNING once the task listens and answers. Proxies read only
 // the stored state. The engine itself does not know, and already sends the task requests through virtual IPs.
 //

@@ -177,7 +177,7 @@ func (s *swarm) report(id string, reached api.TaskState, message string) {
 	s.update(func(tx *store.Tx) error {
 		stored, _ := tx.Tasks.Get(id)
 		status := &api.TaskStatus{State: reached, Message: message, Timestamp: timestamppb.Now(), AppliedAt: timestamppb.Now()}
-		if t := readiness.Hold(tx.Snapshot, stored, status); t != nil {
+		if t := readiness.TaskToStore(tx.Snapshot, stored, status); t != nil {
 			return tx.Update(t)
 		}
 		return nil

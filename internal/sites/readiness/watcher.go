@@ -21,9 +21,9 @@ import (
 
 const (
 	// A task is read less often the longer it takes, because for each read the kernel walks all connections of the machine.
-	minInterval     = 100 * time.Millisecond
-	maxHeldInterval = time.Second
-	maxInterval     = time.Minute
+	minInterval        = 100 * time.Millisecond
+	maxWaitingInterval = time.Second
+	maxInterval        = time.Minute
 	// workInterval is the least time between two readings of the processes.
 	workInterval = 500 * time.Millisecond
 
@@ -133,7 +133,7 @@ func watchesOf(s *store.Snapshot, earlier map[string]*watch) map[string]*watch {
 		counts := mayWork && stacks[stackOf(t.GetServiceAnnotations())] || awaited == state.ForAnswer
 		switch {
 		case x.task == nil && awaited == state.ForCheck:
-			x.due = now.Add(maxHeldInterval) // a task without a check has started by then
+			x.due = now.Add(maxWaitingInterval) // a task without a check has started by then
 		case awaited != state.WaitOf(x.task).For:
 			x.due, x.heardAt = now, now
 		case counts && !x.metered:
@@ -221,15 +221,15 @@ func (w *Watcher) read(ctx context.Context, due []*watch) {
 		x.meter.Add(x.sockets.GetWork(), now)
 		limit := maxInterval
 		if x.metered || x.onTrial || !isReady(x.task) || unconfirmed(x.task) {
-			limit = maxHeldInterval
+			limit = maxWaitingInterval
 		}
 		x.due = now.Add(min(max(now.Sub(x.began)/10, minInterval), limit))
 		onlyMetered := x.metered && isReady(x.task) && !state.WaitOf(x.task).Data
 		if onlyMetered {
-			x.due = now.Add(maxHeldInterval)
+			x.due = now.Add(maxWaitingInterval)
 		}
 		if left := time.Until(state.WaitOf(x.task).Deadline); unconfirmed(x.task) && left > 0 {
-			x.due = now.Add(min(left+minInterval, maxHeldInterval))
+			x.due = now.Add(min(left+minInterval, maxWaitingInterval))
 		}
 	}
 }
@@ -249,7 +249,7 @@ func (w *Watcher) startRequest(ctx context.Context, x *watch, requests *sync.Wai
 	wait := state.WaitOf(x.task)
 	delaysUndo := wait.AtWork || wait.Busy || x.writes()
 	matters := wait.For == state.ForAnswer || wait.For == "" && delaysUndo
-	if !matters || x.asking || time.Since(x.askedAt) < maxHeldInterval {
+	if !matters || x.asking || time.Since(x.askedAt) < maxWaitingInterval {
 		return
 	}
 	c := candidateOf(w.Store.Read(), x.task)

@@ -43,7 +43,7 @@ func namesOnBridges(s *store.Snapshot, services []*api.Service, sees Viewer, dec
 		return collection.Inventories().SortedBy(s, (*skep.NodeInventory).GetNodeId)
 	})
 	for _, client := range services {
-		holder := NetworkHolder(s, client)
+		holder := NetworkProvider(s, client)
 		for _, network := range state.LocalNetworkNames(holder.GetSpec().GetTask()) {
 			all = append(all, b.clashes(client, holder, network)...)
 		}

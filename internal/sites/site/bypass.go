@@ -65,7 +65,7 @@ func hasUnknownRoutes(s *store.Snapshot, traefik, svc *api.Service) bool {
 
 // namesOn returns the host names that lead to svc on a network.
 func namesOn(s *store.Snapshot, svc *api.Service, network string) []string {
-	holder := NetworkHolder(s, svc)
+	holder := NetworkProvider(s, svc)
 	names := []string{store.NameOf(holder)}
 	for _, attachment := range holder.GetSpec().GetTask().GetNetworks() {
 		if networkName(s, attachment) == network {

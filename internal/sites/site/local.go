@@ -12,7 +12,7 @@ import (
 // ReachedLocally reports whether a proxy can reach svc only on a local network. Traefik's swarm provider knows only the
 // addresses on overlays, so its route would be dead, and could outrank that of the docker provider.
 func ReachedLocally(s *store.Snapshot, svc *api.Service) bool {
-	task := NetworkHolder(s, svc).GetSpec().GetTask()
+	task := NetworkProvider(s, svc).GetSpec().GetTask()
 	if len(state.LocalNetworksOf(task)) == 0 {
 		return false
 	}

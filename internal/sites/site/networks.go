@@ -67,7 +67,7 @@ func meshPorts(svc *api.Service) (ports []uint32) {
 
 // networksOf returns the names of the networks on which a service is reached, sorted.
 func networksOf(s *store.Snapshot, svc *api.Service) []string {
-	task := NetworkHolder(s, svc).GetSpec().GetTask()
+	task := NetworkProvider(s, svc).GetSpec().GetTask()
 	names := state.LocalNetworkNames(task)
 	for _, attachment := range task.GetNetworks() {
 		names = append(names, networkName(s, attachment))

@@ -34,5 +34,5 @@ func NeedsOwnProxy(s *store.Snapshot, svc *api.Service) bool {
 }
 
 func localNetworksOf(s *store.Snapshot, svc *api.Service) []string {
-	return state.LocalNetworkNames(NetworkHolder(s, svc).GetSpec().GetTask())
+	return state.LocalNetworkNames(NetworkProvider(s, svc).GetSpec().GetTask())
 }

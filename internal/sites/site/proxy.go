@@ -144,7 +144,7 @@ func (svc Service) Proxies(s *store.Snapshot, all []Proxy) []Proxy {
 		return near
 	}
 	isExternal := func(n state.LocalNetwork) bool { return n.Definition == nil }
-	if !slices.ContainsFunc(state.LocalNetworksOf(NetworkHolder(s, svc.Service).GetSpec().GetTask()), isExternal) {
+	if !slices.ContainsFunc(state.LocalNetworksOf(NetworkProvider(s, svc.Service).GetSpec().GetTask()), isExternal) {
 		return all
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(p Proxy) bool { return !slices.Contains(networksOf(s, p.Service), "host") })

@@ -9,8 +9,8 @@ import (
 
 // A service with network_mode: service:NAME is reached at the addresses of that other service, its owner.
 
-// NetworkHolder returns the service on whose networks svc is reached: its owner, or else svc itself.
-func NetworkHolder(s *store.Snapshot, svc *api.Service) *api.Service {
+// NetworkProvider returns the service on whose networks svc is reached: its owner, or else svc itself.
+func NetworkProvider(s *store.Snapshot, svc *api.Service) *api.Service {
 	name := state.HostSettingsOf(svc.GetSpec().GetTask()).NetworkOf
 	if owner, exists := s.Services.Named(name); exists && name != "" {
 		return owner

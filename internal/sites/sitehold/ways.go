@@ -45,7 +45,7 @@ func waysIn(s *store.Snapshot, running, stopped []string, isHeld func(*api.Servi
 
 // ownWayIn returns what opens a service by itself, or "". The first row that matches decides.
 func ownWayIn(s *store.Snapshot, svc *api.Service, isHeld bool) string {
-	spec, holder := svc.GetSpec(), site.NetworkHolder(s, svc).GetSpec()
+	spec, holder := svc.GetSpec(), site.NetworkProvider(s, svc).GetSpec()
 	routed := stopdelay.RoutedByTraefik(spec.GetAnnotations().GetLabels())
 	switch {
 	case publishesPort(holder):

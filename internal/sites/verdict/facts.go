@@ -49,9 +49,9 @@ type Facts struct {
 type Limits struct {
 	// Start limits the whole start, Error the time for which a site fails, and Unavailable that for which it answers 503.
 	Start, Error, Unavailable Term
-	// Pause is why a clock does not run, or "". HoldsUp is set if that is worth saying even before the start is overdue.
-	Pause   string
-	HoldsUp bool
+	// Pause is why a clock does not run, or "". ReportsPause is set if that is worth saying even before the start is overdue.
+	Pause        string
+	ReportsPause bool
 }
 
 // Term is one of those limits.
@@ -63,7 +63,7 @@ type Term struct {
 
 // LimitsOf returns the limits for a set of facts. If none applies, the row passes at once.
 func LimitsOf(f Facts) Limits {
-	l := Limits{Pause: f.pause(), HoldsUp: f.unreachable() || f.Row.Fails()}
+	l := Limits{Pause: f.pause(), ReportsPause: f.unreachable() || f.Row.Fails()}
 	l.Start = Term{Length: f.StartLimit.Length, Runs: l.Pause == ""}
 
 	// A limit that the user wrote bounds the whole wait of a held task. Only silence pauses it.

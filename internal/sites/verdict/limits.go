@@ -42,8 +42,8 @@ const (
 	SlowStart = time.Minute
 	// BootTime is how long after a task's start the CPU time of all its processes counts.
 	BootTime = time.Minute
-	// WorkerAge is how long a process must have run to count after that. Younger ones may keep crashing.
-	WorkerAge = 20 * time.Second
+	// MinProcessAge is how long a process must have run to count after that. Younger ones may keep crashing.
+	MinProcessAge = 20 * time.Second
 	// ErrorLogLimit is how long the disk traffic of a task that answers 500 counts, because it may only be a log file.
 	// With the ErrorLimit that follows, it adds up to the limit of a start.
 	ErrorLogLimit = state.DefaultStartPeriod - ErrorLimit

@@ -24,7 +24,7 @@ func (t *Timer) Advance(now time.Time, l Limits) Deadline {
 	}
 	at := Earliest(l.Start.deadline(t.Start), Earliest(l.Error.deadline(t.Error), l.Unavailable.deadline(t.Unavailable)))
 	overdue := Reached(t.Start.Since.Add(l.Start.Length), now)
-	if at.IsZero() && (l.HoldsUp || overdue) {
+	if at.IsZero() && (l.ReportsPause || overdue) {
 		return Deadline{Reason: l.Pause}
 	}
 	return Deadline{At: at}

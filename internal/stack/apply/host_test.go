@@ -31,7 +31,7 @@ func withHostSettings(name string, h state.HostSettings) *skep.StackPart {
 	return part
 }
 
-// write stores a service without following its tasks, which would wait for their exchange.
+// write stores a service without following its tasks, which would wait for their recreation.
 func write(t *testing.T, f stacktest.Fixture, part *skep.StackPart) {
 	t.Helper()
 	if _, err := f.NewDeployment(f.Request([]*skep.StackPart{part}), f.Store).Apply(t.Context()); err != nil {
@@ -71,7 +71,7 @@ func TestPortOnOneAddressConflictsWithTheMesh(t *testing.T) {
 	stacktest.ExpectRefusal(t, f.MustPlan(mesh, dns), `already in use by service "mesh"`)
 }
 
-func TestRenamedServiceTakesOverItsPortOnOneAddress(t *testing.T) {
+func TestRenamedServiceInheritsItsPortOnOneAddress(t *testing.T) {
 	t.Parallel()
 	h := onAddress("53", "udp")
 	f := newHostFixture(t, h)

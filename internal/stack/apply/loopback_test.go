@@ -96,7 +96,7 @@ func TestServiceWaitsForItsLoopbackPort(t *testing.T) {
 	expect("unpaired", skep.ServiceConvergence_STALLED)
 }
 
-func TestRenamedServiceTakesOverItsLoopbackPort(t *testing.T) {
+func TestRenamedServiceInheritsItsLoopbackPort(t *testing.T) {
 	t.Parallel()
 	f := newLoopbackFixture(t)
 	f.MustApply(withLoopbackPort("web"))

@@ -36,7 +36,7 @@ const (
 )
 
 // supplyOrder makes a project's stateless service behind Traefik start-first, unless its files name an order. It must
-// follow every step that adds a volume. It returns a note when the order is news. old is nil for a new service.
+// follow every step that adds a volume. It returns a note when the user has not been told about the order. old is nil for a new service.
 func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
 	if !d.choosesOrder(spec) {
 		return nil
@@ -55,11 +55,11 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 
 	keepsOrder := old != nil && before != state.OrderAutomatic
 	if keepsOrder {
-		isNews := before == "" && obstacle == "" && !sameTasks
-		if isNews {
+		needsNote := before == "" && obstacle == "" && !sameTasks
+		if needsNote {
 			notes = append(notes, keptOrderNote)
 		}
-		if isNews || before == state.OrderKept {
+		if needsNote || before == state.OrderKept {
 			spec.Annotations.Labels[state.DefaultOrderLabel] = string(state.OrderKept)
 		}
 		return notes

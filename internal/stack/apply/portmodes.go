@@ -200,9 +200,9 @@ func (r *Request) portsOfOthers(s *store.Snapshot, service *skep.StackService) m
 	return names
 }
 
-// holdMeshPorts takes back the host mode of the ports that old has in the routing mesh, and returns them. No task restarts
+// keepMeshPorts takes back the host mode of the ports that old has in the routing mesh, and returns them. No task restarts
 // only for the default. It must precede every step that asks whether the tasks change.
-func (d *Deployment) holdMeshPorts(old *api.Service, spec *api.ServiceSpec) (held []*api.PortConfig) {
+func (d *Deployment) keepMeshPorts(old *api.Service, spec *api.ServiceSpec) (held []*api.PortConfig) {
 	if d.Options.Rollback || spec.GetEndpoint().GetMode() == api.EndpointSpec_DNSRR {
 		return nil
 	}
@@ -216,7 +216,7 @@ func (d *Deployment) holdMeshPorts(old *api.Service, spec *api.ServiceSpec) (hel
 	return held
 }
 
-// releaseMeshPorts undoes holdMeshPorts if the service gets new tasks anyway, and returns a note about that.
+// releaseMeshPorts undoes keepMeshPorts if the service gets new tasks anyway, and returns a note about that.
 func (d *Deployment) releaseMeshPorts(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, held []*api.PortConfig) ([]string, error) {
 	if len(held) == 0 || !d.changesTasks(s, old, spec) {
 		return nil, nil
@@ -270,7 +270,7 @@ func defaultPorts(service *skep.StackService, old, spec *api.ServiceSpec) state.
 	return state.DefaultPorts(strings.Join(entries, ","))
 }
 
-// openRepeatedTargets has swarmd exchange the container of a service with several host ports for one of its own ports,
+// openRepeatedTargets has swarmd recreate the container of a service with several host ports for one of its own ports,
 // because an engine's agent opens only the last of them.
 func (d *Deployment) openRepeatedTargets(s *store.Snapshot, service *skep.StackService, spec *api.ServiceSpec) error {
 	repeated := state.RepeatedTargets(state.PortsIn(api.PortConfig_HOST, spec))

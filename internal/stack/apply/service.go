@@ -124,7 +124,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		return nil, nil, err
 	}
 	sortPorts(spec)
-	heldPorts := d.holdMeshPorts(old, spec)
+	keptPorts := d.keepMeshPorts(old, spec)
 	if err := d.completeHostPorts(s, old, spec); err != nil {
 		return nil, nil, err
 	}
@@ -143,7 +143,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
 	d.exposeTargets(s, old, spec)
-	portNotes, err := d.releaseMeshPorts(s, old, spec, heldPorts)
+	portNotes, err := d.releaseMeshPorts(s, old, spec, keptPorts)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -74,8 +74,8 @@ func (r *Run) prunesBeforeRestart() bool {
 	return r.any((*service).awaitsRestart)
 }
 
-// holdRestarts blocks the restart of a guest for as long as a removed service runs in its network.
-func (r *Run) holdRestarts() {
+// blockRestarts blocks the restart of a guest for as long as a removed service runs in its network.
+func (r *Run) blockRestarts() {
 	if r.expired() {
 		return // an undo writes every service in the end
 	}

@@ -127,7 +127,7 @@ func (r *Run) lastResortIsDue() bool {
 		return false
 	case r.expired() && r.anySiteAwaitsStart():
 		return false
-	case r.hurried() && len(r.atWork()) > 0: // the limits no longer pause, and the newer deploy takes over anyway
+	case r.hurried() && len(r.atWork()) > 0: // the limits no longer pause, and the newer deploy supersedes this one anyway
 		return false
 	case r.any((*service).onProbation): // it must not stay without a verdict
 		return true

@@ -45,16 +45,16 @@ type Run struct {
 	confirming *confirming
 }
 
-// Takeover is what has happened to a run beyond its record.
-type Takeover struct {
+// Resumption is what has happened to a run beyond its record.
+type Resumption struct {
 	// Unrecorded holds the writes that were made, but not recorded. It may be nil.
 	Unrecorded *skep.ApplyStackResponse
-	// At is when the present leader took over, or zero. The run has its whole timeout from then on.
+	// At is when the current leader was elected, or zero. The run has its whole timeout from then on.
 	At time.Time
 }
 
 // Resume returns the run of a stored record, and takes ownership of that.
-func Resume(record *skep.StackDeploy, files Files, takeover Takeover) *Run {
+func Resume(record *skep.StackDeploy, files Files, resumption Resumption) *Run {
 	r := &Run{
 		record: record, stored: proto.CloneOf(record), options: files.Options,
 		byName: map[string]*service{}, order: files.order(), deadline: record.Deadline.AsTime(),
@@ -68,9 +68,9 @@ func Resume(record *skep.StackDeploy, files Files, takeover Takeover) *Run {
 		r.byName[s.Name] = s
 	}
 	r.attempted = r.any((*service).GetWritten)
-	r.recordWrites(takeover.Unrecorded)
-	r.renewTimeout(takeover.At)
-	r.forgetWatchBefore(takeover.At)
+	r.recordWrites(resumption.Unrecorded)
+	r.renewTimeout(resumption.At)
+	r.forgetWatchBefore(resumption.At)
 	return r
 }
 
@@ -136,7 +136,7 @@ func (r *Run) step(now time.Time, o Observation) *skep.StackOptions {
 		r.revertFailedSpared()
 		r.noteKeptFailures()
 		r.retryGuests()
-		r.holdRestarts()
+		r.blockRestarts()
 		r.judge(o)
 	}
 	return r.nextWrite()

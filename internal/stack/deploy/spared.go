@@ -88,9 +88,9 @@ func (r *Run) spareLatecomers() {
 // revertFailedSpared reverts the services whose new image has turned out to be at fault.
 func (r *Run) revertFailedSpared() {
 	for _, s := range r.services {
-		hadItsChance := s.sparedFor(skep.DeployedService_STARTING) || s.onProbation() && s.Resumed
+		hasBeenTried := s.sparedFor(skep.DeployedService_STARTING) || s.onProbation() && s.Resumed
 		neverRecovered := r.unproven(s) && r.expired() && !s.anyTask(isAtWork)
-		if hadItsChance && (s.failsWhileSpared() || neverRecovered) {
+		if hasBeenTried && (s.failsWhileSpared() || neverRecovered) {
 			r.revertBlamed(s)
 		}
 	}

@@ -18,9 +18,9 @@ const (
 	servicesDone          // only the sites and the pruning remain
 
 	// Of a deploy.
-	detached       // everything is written, and the caller does not wait for the result
-	othersHoldItUp // its changes work, but a service that it did not change does not converge
-	hasFailed      // a service has failed, and waiting for the others is pointless
+	detached        // everything is written, and the caller does not wait for the result
+	blockedByOthers // its changes work, but a service that it did not change does not converge
+	hasFailed       // a service has failed, and waiting for the others is pointless
 	outOfTime
 
 	// Of a run that writes all services, once it has done that.
@@ -40,7 +40,7 @@ func (r *Run) judge(o Observation) {
 		r.becomePruning()
 	case writtenButFailed:
 		r.stopWaiting(o)
-	case othersHoldItUp:
+	case blockedByOthers:
 		r.giveUpOnUnchanged()
 		r.finishWriting(o)
 	case hasFailed:
@@ -108,7 +108,7 @@ func (r *Run) standingOfDeploy() standing {
 	case changeHasFailed:
 		return hasFailed
 	case atomic && !changeUnfinished:
-		return othersHoldItUp
+		return blockedByOthers
 	case !atomic && r.hasOutcome():
 		return hasFailed
 	case expired:

@@ -198,11 +198,11 @@ func (r *trial) cancel() {
 func (r *trial) lead(action func() error) {
 	if r.run == nil {
 		r.stored = proto.CloneOf(r.record)
-		r.run = Resume(r.record, r.files, Takeover{At: r.now})
+		r.run = Resume(r.record, r.files, Resumption{At: r.now})
 	}
 	for action() != nil {
 		r.record, r.steps, r.request = proto.CloneOf(r.stored), r.steps[:r.storedSteps], SiteRequest{}
-		r.run = Resume(r.record, r.files, Takeover{At: r.now})
+		r.run = Resume(r.record, r.files, Resumption{At: r.now})
 	}
 }
 

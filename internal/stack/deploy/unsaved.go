@@ -51,7 +51,7 @@ func (p *sparing) staysWith(u, writer *upgrade) bool {
 	return false
 }
 
-// noteHeir handles a new service that has taken over the data of a removed one, as after a rename.
+// noteHeir handles a new service that has inherited the data of a removed one, as after a rename.
 func (p *sparing) noteHeir(heir *upgrade, written map[string]Written) {
 	for name, w := range written {
 		record := ServiceOf(p.undo, name)

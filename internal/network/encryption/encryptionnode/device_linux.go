@@ -89,7 +89,7 @@ func startUserspace(ctx context.Context, name string) error {
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if out, err := c.CombinedOutput(); err != nil {
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		_, reason, _ := strings.Cut(lines[len(lines)-1], "Failed to ") // without the time, so that a repeat is no news
+		_, reason, _ := strings.Cut(lines[len(lines)-1], "Failed to ") // without the time, so that a repeated error compares equal
 		return fmt.Errorf("the kernel has no wireguard module, and wireguard-go failed to %s (%w)", reason, err)
 	}
 	for {

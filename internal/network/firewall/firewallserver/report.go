@@ -100,7 +100,7 @@ func leftBehind(stored *skep.WireGuardReport, routes []string) *skep.WireGuardRe
 	return kept
 }
 
-// storeReport stores a report that has news. The reports of removed nodes go with that write.
+// storeReport stores a report that has changed. The reports of removed nodes go with that write.
 func (s *Server) storeReport(ctx context.Context, nodeID string, report *skep.HostNetwork, admitted []string) error {
 	if _, changed := merged(s.Store.Read(), nodeID, report, admitted); !changed {
 		return nil

@@ -16,15 +16,15 @@ import (
 // engine gives a request without a driver to its driver for AMD, which finds no CDI spec, or only that of NVIDIA.
 var lacksDriver = regexp.MustCompile(`could not select device driver|failed to discover GPU vendor from CDI|AMD CDI spec not found`)
 
-// checkDrivers refuses an exchanged container whose device requests no driver of the engine serves. Docker 20.10
+// checkDrivers refuses a recreated container whose device requests no driver of the engine serves. Docker 20.10
 // crashes if its agent starts such a container. The engine does not list its drivers, so this starts a container with
 // the same requests and without a program.
 func checkDrivers(ctx context.Context, docker *client.Client, x *skep.ContainerExchange) error {
-	exchanged, err := docker.ContainerInspect(ctx, x.Name, client.ContainerInspectOptions{})
+	recreated, err := docker.ContainerInspect(ctx, x.Name, client.ContainerInspectOptions{})
 	if err != nil {
 		return ignoreNotFound(err) // the agent reports that
 	}
-	host := exchanged.Container.HostConfig
+	host := recreated.Container.HostConfig
 	if len(host.DeviceRequests) == 0 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func checkDrivers(ctx context.Context, docker *client.Client, x *skep.ContainerE
 	_, err = docker.ContainerCreate(ctx, client.ContainerCreateOptions{
 		Name: name,
 		Config: &container.Config{
-			Image: exchanged.Container.Image, Entrypoint: []string{"/dev/null"}, Labels: map[string]string{state.HostAppliedLabel: x.TaskId},
+			Image: recreated.Container.Image, Entrypoint: []string{"/dev/null"}, Labels: map[string]string{state.HostAppliedLabel: x.TaskId},
 		},
 		HostConfig: &container.HostConfig{
 			NetworkMode: "none", Runtime: host.Runtime, DeviceRequests: host.DeviceRequests,

@@ -27,7 +27,7 @@ type Node struct {
 	// changingNetworks keeps two steps from creating a network each. Docker 20.10 would accept the same name twice.
 	changingNetworks sync.Mutex
 	turns            turns
-	// filesMu keeps a clean-up from removing the empty directory while an exchange begins to write there.
+	// filesMu keeps a clean-up from removing the empty directory while a recreation begins to write there.
 	filesMu sync.Mutex
 }
 
@@ -56,7 +56,7 @@ func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHo
 		if reply.Networks, err = takenAddresses(ctx, docker, step.Exchange); err != nil || len(reply.Networks) > 0 {
 			return reply, err
 		}
-		if err = n.exchange(ctx, docker, step.Exchange); err == nil {
+		if err = n.recreate(ctx, docker, step.Exchange); err == nil {
 			err = checkDrivers(ctx, docker, step.Exchange)
 		}
 	case *skep.NodeHostRequest_Start:

@@ -19,7 +19,7 @@ import (
 
 // takenAddresses returns the networks on which the task's static address is in use, each with the container that has it.
 func takenAddresses(ctx context.Context, docker *client.Client, x *skep.ContainerExchange) ([]*skep.LocalNetwork, error) {
-	settings, _ := state.ParseHostSettings(x.Settings) // the exchange refuses what is invalid
+	settings, _ := state.ParseHostSettings(x.Settings) // the recreation refuses what is invalid
 	if !slices.ContainsFunc(settings.Networks, state.LocalNetwork.IsExclusive) {
 		return nil, nil
 	}

@@ -81,7 +81,7 @@ func follow(ctx context.Context, dial Dial, entry *skep.EntryPoint, r *skep.Site
 			return &skep.SiteAnswer{Fault: silence(ctx)}
 		}
 		current = page{url: next, cookies: jar.Cookies(next)}
-		head = exchange(ctx, conn, entry.GetTls(), r, current)
+		head = requestPage(ctx, conn, entry.GetTls(), r, current)
 	}
 	head.Certificate = nil // the first answer has it
 	return head.SiteAnswer

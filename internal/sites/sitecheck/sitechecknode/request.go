@@ -73,7 +73,7 @@ func tryEntryPoints(ctx context.Context, dial Dial, r *skep.SiteRequest) *skep.S
 		if err != nil {
 			continue
 		}
-		head := exchange(ctx, conn, entry.GetTls(), r, firstPage(entry, r))
+		head := requestPage(ctx, conn, entry.GetTls(), r, firstPage(entry, r))
 		answer := head.SiteAnswer
 		toHTTPS := !entry.GetTls() && strings.HasPrefix(head.location, "https:")
 		served := answer.Fault != skep.SiteFault_SITE_FAULT_NO_ROUTER && answer.Fault != skep.SiteFault_SITE_FAULT_REFUSED
@@ -102,8 +102,8 @@ func silence(ctx context.Context) skep.SiteFault {
 	return skep.SiteFault_SITE_FAULT_REFUSED
 }
 
-// exchange requests one page of a site, and closes the connection.
-func exchange(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteRequest, p page) response {
+// requestPage requests one page of a site, and closes the connection.
+func requestPage(ctx context.Context, raw net.Conn, secure bool, r *skep.SiteRequest, p page) response {
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
 	answer, conn := &skep.SiteAnswer{}, raw

@@ -77,7 +77,7 @@ func (p Processes) WorkOf(root int) *skep.TaskWork {
 		switch member := p.byID[family[i]]; {
 		case main.age < verdict.BootTime:
 			cpu += member.cpu + member.reapedCPU
-		case member.age >= verdict.WorkerAge:
+		case member.age >= verdict.MinProcessAge:
 			cpu += member.cpu
 		}
 		disk += p.diskBytes(family[i])

@@ -78,7 +78,7 @@ func (r *run) resume(s *store.Snapshot) {
 	expiredBeforeTerm := r.record.Deadline.AsTime().Before(l.since)
 	files := r.files()
 	files.StackOrder = depends.Of(s, r.record.Stack)
-	r.Run = deploy.Resume(r.record, files, deploy.Takeover{Unrecorded: r.unrecordedWrites(s), At: l.since})
+	r.Run = deploy.Resume(r.record, files, deploy.Resumption{Unrecorded: r.unrecordedWrites(s), At: l.since})
 	// A manager that does not run deploys may have been the leader meanwhile, and a client may then have run a newer deploy
 	// itself.
 	if expiredBeforeTerm && overtaken(s, r.record) {

@@ -83,11 +83,11 @@ func (w *nightWorld) checkMorning(struck []nightFault) {
 	w.checkNothingLeft()
 	worst := harmless
 	for _, f := range struck {
-		if f.harm != takesOver {
+		if f.harm != ownerIntervenes {
 			worst = max(worst, f.harm)
 		}
 	}
-	if at := slices.IndexFunc(struck, func(f nightFault) bool { return f.harm == takesOver }); at >= 0 {
+	if at := slices.IndexFunc(struck, func(f nightFault) bool { return f.harm == ownerIntervenes }); at >= 0 {
 		w.checkCommand(struck[at], worst)
 	} else {
 		w.checkOutcomeOfNight(worst)

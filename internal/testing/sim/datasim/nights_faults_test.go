@@ -24,10 +24,10 @@ import (
 type harm int
 
 const (
-	harmless   harm = iota // the night ends as it would have
-	postpones              // the update may not happen
-	needsOwner             // data that a bad image has migrated may also stay
-	takesOver              // the owner decides what runs
+	harmless        harm = iota // the night ends as it would have
+	postpones                   // the update may not happen
+	needsOwner                  // data that a bad image has migrated may also stay
+	ownerIntervenes             // the owner decides what runs
 )
 
 type nightFault struct {
@@ -70,11 +70,11 @@ var nightFaults = []nightFault{
 	{"the storage fails for a moment", needsOwner, func(w *nightWorld) { w.failFor(moment, &w.storageFails) }},
 	{"the storage fails all night", needsOwner, func(w *nightWorld) { w.failFor(allNight, &w.storageFails) }},
 	{"the registry fails all night", postpones, func(w *nightWorld) { w.failFor(allNight, &w.registryFails) }},
-	{"the owner deploys a fixed image", takesOver, (*nightWorld).deployFix},
-	{"the owner deploys a new setting", takesOver, (*nightWorld).deploySetting},
-	{"the owner rolls back", takesOver, func(w *nightWorld) { w.rollBackTo(w.tonight.revision, false) }},
-	{"the owner rolls back with the data", takesOver, func(w *nightWorld) { w.rollBackTo(w.tonight.revision, true) }},
-	{"the owner stops the project", takesOver, (*nightWorld).stop},
+	{"the owner deploys a fixed image", ownerIntervenes, (*nightWorld).deployFix},
+	{"the owner deploys a new setting", ownerIntervenes, (*nightWorld).deploySetting},
+	{"the owner rolls back", ownerIntervenes, func(w *nightWorld) { w.rollBackTo(w.tonight.revision, false) }},
+	{"the owner rolls back with the data", ownerIntervenes, func(w *nightWorld) { w.rollBackTo(w.tonight.revision, true) }},
+	{"the owner stops the project", ownerIntervenes, (*nightWorld).stop},
 }
 
 func (w *nightWorld) failFor(d time.Duration, fails *bool) {

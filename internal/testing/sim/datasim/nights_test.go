@@ -103,7 +103,7 @@ func (w *nightWorld) spendRandomNights() {
 		var strikes []strike
 		for range w.rand.IntN(4) {
 			s := strike{fault: pick(w.world, nightFaults...), step: w.rand.IntN(maxStep)}
-			if s.fault.harm != takesOver || !slices.ContainsFunc(strikes, func(o strike) bool { return o.fault.harm == takesOver }) {
+			if s.fault.harm != ownerIntervenes || !slices.ContainsFunc(strikes, func(o strike) bool { return o.fault.harm == ownerIntervenes }) {
 				strikes = append(strikes, s)
 			}
 		}

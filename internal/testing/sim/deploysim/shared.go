@@ -149,9 +149,9 @@ func withNetwork(t, owner *api.Task) *api.Task {
 	t = model.Shallow(t)
 	isGuest := state.HostSettingsOf(t.Spec).NetworkOf != ""
 	switch {
-	case state.HeldForHost(t) && !isGuest:
+	case state.BlockedByHostSettings(t) && !isGuest:
 		state.SetHostApplied(t)
-	case state.HeldForHost(t) && owner != nil && t.DesiredState == api.TaskState_RUNNING:
+	case state.BlockedByHostSettings(t) && owner != nil && t.DesiredState == api.TaskState_RUNNING:
 		state.SetNetworkOwner(t, owner.Id)
 		state.SetHostApplied(t)
 	case state.NetworkOwner(t) != "" && state.NetworkOwner(t) != owner.GetId():

@@ -23,8 +23,8 @@ func (e backupEngine) EnsureVolumeID(mountpoint string) string {
 	return movenode.EnsureVolumeID(e.Engine, mountpoint)
 }
 
-// startBackupWorker also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.
-func (n *node) startBackupWorker(ctx context.Context) (stop func()) {
+// startBackupRunner also ends a pause that a killed swarmd has left. That waits for neither a manager nor an unlock key.
+func (n *node) startBackupRunner(ctx context.Context) (stop func()) {
 	cfg := backupnode.Config{CacheDir: n.dir.join(restic.CacheName), PauseRecord: n.dir.join(backupnode.PauseRecordName), NoExec: n.cfg.NoExec}
 	if n.engine == nil {
 		n.backups = backupnode.New(cfg)

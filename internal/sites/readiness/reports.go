@@ -9,8 +9,8 @@ import (
 	"skep/store"
 )
 
-// Hold returns the task to store when a node reports a status for it, or nil if the report changes nothing.
-func Hold(s *store.Snapshot, stored *api.Task, reported *api.TaskStatus) *api.Task {
+// TaskToStore returns the task to store when a node reports a status for it, or nil if the report changes nothing.
+func TaskToStore(s *store.Snapshot, stored *api.Task, reported *api.TaskStatus) *api.Task {
 	t := model.Shallow(stored)
 	t.Status = reported
 	wait := state.WaitOf(stored)

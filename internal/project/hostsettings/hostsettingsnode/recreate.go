@@ -21,8 +21,8 @@ import (
 // newSuffix ends the name of a new container until the placeholder is gone.
 const newSuffix = ".new"
 
-// exchange creates NAME.new, removes the placeholder NAME, and renames the new container.
-func (n *Node) exchange(ctx context.Context, docker *client.Client, x *skep.ContainerExchange) error {
+// recreate creates NAME.new, removes the placeholder NAME, and renames the new container.
+func (n *Node) recreate(ctx context.Context, docker *client.Client, x *skep.ContainerExchange) error {
 	placeholder, err := docker.ContainerInspect(ctx, x.Name, client.ContainerInspectOptions{})
 	if errdefs.IsNotFound(err) { // an earlier attempt has removed it
 		return rename(ctx, docker, x.Name)

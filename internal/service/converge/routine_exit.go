@@ -9,9 +9,9 @@ import (
 	"skep/model"
 )
 
-// Queue workers often exit with status 0 after some time or some jobs, and rely on their restart policy.
+// Queue consumers often exit with status 0 after some time or some jobs, and rely on their restart policy.
 
-// minRoutineRun is how long the container of a worker must run for its exit to be routine.
+// minRoutineRun is how long the container of a queue consumer must run for its exit to be routine.
 const minRoutineRun = 30 * time.Second
 
 // Exit is the end of a task, as the leader is about to store it.
@@ -22,13 +22,13 @@ type Exit struct {
 	Check *skep.NodeCheck
 }
 
-// IsRoutine reports whether e is the exit of a worker by design. spec is that of the task's service.
+// IsRoutine reports whether e is the exit of a queue consumer by design. spec is that of the task's service.
 func (e Exit) IsRoutine(spec *api.ServiceSpec) bool {
 	if model.Terminal(e.Before.GetStatus().GetState()) {
 		return false // an engine repeats its statuses in each session
 	}
 	succeeded := e.After.GetStatus().GetState() == api.TaskState_COMPLETE && model.EndedByItself(e.After)
-	if !succeeded || !isWorker(spec) {
+	if !succeeded || !isQueueConsumer(spec) {
 		return false
 	}
 	return !e.mayBeUnhealthy() && e.runTime() >= minRoutineRun
@@ -63,8 +63,8 @@ func passedCheck(t *api.Task) bool {
 	return reported && t.GetStatus().GetContainer().GetPid() != 0
 }
 
-// isWorker reports whether spec is a project's service that is always restarted, and has no site and no published port.
-func isWorker(spec *api.ServiceSpec) bool {
+// isQueueConsumer reports whether spec is a project's service that is always restarted, and has no site and no published port.
+func isQueueConsumer(spec *api.ServiceSpec) bool {
 	if !state.IsProject(spec) || model.Job(spec) {
 		return false
 	}

@@ -18,12 +18,12 @@ import (
 // that at once, and both programs rest in between.
 
 const (
-	maxHold = 30 * time.Second
-	// holdMargin is the time that Traefik's timeout must leave for the read that follows a hold.
-	holdMargin = 10 * time.Second
-	// recheckInterval ends a hold for the rules that depend on time, and if this node has ceased to be a manager.
+	maxLongPoll = 30 * time.Second
+	// longPollMargin is the time that Traefik's timeout must leave for the read that follows a long poll.
+	longPollMargin = 10 * time.Second
+	// recheckInterval ends a long poll for the rules that depend on time, and if this node has ceased to be a manager.
 	recheckInterval = 2 * time.Second
-	// restFactor is how much longer a hold rests than it has taken to compare the routes, so that a busy swarm costs little.
+	// restFactor is how much longer a long poll rests than it has taken to compare the routes, so that a busy swarm costs little.
 	restFactor = 10
 	// maxRest keeps a comparison that has stalled, as on a machine that swaps, from hiding a change for a whole stop delay.
 	maxRest           = time.Second
@@ -34,7 +34,7 @@ const (
 type connection struct {
 	// pid is the process at the other end.
 	pid int
-	// poll is the last one of a Traefik whose polls can be held, unless a part of it has failed.
+	// poll is the last one of a Traefik whose polls can be delayed, unless a part of it has failed.
 	poll atomic.Pointer[poll]
 }
 
@@ -54,7 +54,7 @@ func connectionOf(ctx context.Context) *connection {
 }
 
 func cgroupsOf(pid int) string {
-	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // an unknown process is not held
+	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // an unknown process is not delayed
 	return string(groups)
 }
 
@@ -62,17 +62,17 @@ func cgroupsOf(pid int) string {
 // them, such as a socket proxy, has timeouts of its own.
 func (h *Handler) isPatient(s *store.Snapshot, c *connection) bool {
 	groups := h.cgroupsOf(c.pid)
-	return slices.ContainsFunc(site.PatientProxies(s, maxHold+holdMargin), func(id string) bool { return strings.Contains(groups, id) })
+	return slices.ContainsFunc(site.PatientProxies(s, maxLongPoll+longPollMargin), func(id string) bool { return strings.Contains(groups, id) })
 }
 
-// hold returns once the routes differ from those of the connection's last poll, or after maxHold. The first poll is
-// never held, because Traefik answers 404 until it returns.
-func (h *Handler) hold(ctx context.Context) {
+// awaitRouteChange returns once the routes differ from those of the connection's last poll, or after maxLongPoll. The first poll is
+// never delayed, because Traefik answers 404 until it returns.
+func (h *Handler) awaitRouteChange(ctx context.Context) {
 	last, st := connectionOf(ctx).poll.Swap(nil), h.store()
 	if last == nil || st == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	ctx, cancel := context.WithTimeout(ctx, maxLongPoll)
 	defer cancel()
 	_, changes := st.Subscribe(maxPendingChanges, store.KindKey(store.KindService), store.KindKey(store.KindTask),
 		store.KindKey(store.KindNode), store.KindKey(store.KindNetwork), store.KindKey(store.KindResource))

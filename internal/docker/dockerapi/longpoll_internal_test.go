@@ -48,25 +48,25 @@ func (p polled) label(value string) {
 	})
 }
 
-func (p polled) expectHeld(ctx context.Context, want time.Duration, list func() ([]*api.Service, error)) {
+func (p polled) expectDelay(ctx context.Context, want time.Duration, list func() ([]*api.Service, error)) {
 	p.t.Helper()
 	began := time.Now()
 	if _, err := p.handler.withRoutes(ctx, list); err != nil {
 		p.t.Fatal(err)
 	}
-	if held := time.Since(began); held != want {
-		p.t.Errorf("the poll was held for %v, want %v", held, want)
+	if delay := time.Since(began); delay != want {
+		p.t.Errorf("the poll was held for %v, want %v", delay, want)
 	}
 }
 
-func TestWhatEndsAHold(t *testing.T) {
+func TestWhatEndsALongPoll(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(p polled, shutDown func())
-		held   time.Duration
+		delay  time.Duration
 	}{
-		"nothing":             {func(polled, func()) {}, maxHold},
-		"a task of no site":   {func(p polled, _ func()) { p.Draw(p.t, "task t3 FAILED") }, maxHold},
+		"nothing":             {func(polled, func()) {}, maxLongPoll},
+		"a task of no site":   {func(p polled, _ func()) { p.Draw(p.t, "task t3 FAILED") }, maxLongPoll},
 		"a task of a site":    {func(p polled, _ func()) { p.Draw(p.t, "task t2 FAILED") }, time.Second},
 		"a label":             {func(p polled, _ func()) { p.label("second") }, time.Second},
 		"a removed site":      {func(p polled, _ func()) { p.Draw(p.t, "remove service web") }, time.Second},
@@ -78,30 +78,30 @@ func TestWhatEndsAHold(t *testing.T) {
 				ctx, shutDown := context.WithCancel(WithConnection(t.Context(), 1))
 				defer shutDown()
 				p := newPolled(t)
-				p.expectHeld(ctx, 0, noServices)
+				p.expectDelay(ctx, 0, noServices)
 				time.AfterFunc(time.Second, func() { c.change(p, shutDown) })
-				p.expectHeld(ctx, c.held, noServices)
-				p.expectHeld(WithConnection(t.Context(), 1), 0, noServices)
+				p.expectDelay(ctx, c.delay, noServices)
+				p.expectDelay(WithConnection(t.Context(), 1), 0, noServices)
 			})
 		})
 	}
 }
 
-func TestWhosePollIsHeld(t *testing.T) {
+func TestWhosePollIsDelayed(t *testing.T) {
 	t.Parallel()
 	for option, c := range map[string]struct {
-		pid  int
-		held time.Duration
+		pid   int
+		delay time.Duration
 	}{
-		"--providers.swarm.httpClientTimeout=2m": {1, maxHold},
+		"--providers.swarm.httpClientTimeout=2m": {1, maxLongPoll},
 		"--providers.swarm.httpClientTimeout=30": {1, 0},
 		"--configFile=/options.yml":              {1, 0},
 		"--providers.swarm.endpoint=tcp://relay": {2, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, ctx := newPolled(t, option), WithConnection(t.Context(), c.pid)
-			p.expectHeld(ctx, 0, noServices)
-			p.expectHeld(ctx, c.held, noServices)
+			p.expectDelay(ctx, 0, noServices)
+			p.expectDelay(ctx, c.delay, noServices)
 		})
 	}
 }
@@ -110,21 +110,21 @@ func TestPollWithOutdatedLabelsIsRepeatedAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, ctx := newPolled(t), WithConnection(t.Context(), 1)
-		p.expectHeld(ctx, 0, func() ([]*api.Service, error) {
+		p.expectDelay(ctx, 0, func() ([]*api.Service, error) {
 			p.label("changed after the list was read")
 			return nil, nil
 		})
-		p.expectHeld(ctx, 0, noServices)
-		p.expectHeld(ctx, maxHold, noServices)
+		p.expectDelay(ctx, 0, noServices)
+		p.expectDelay(ctx, maxLongPoll, noServices)
 	})
 }
 
-func TestStalledComparisonDoesNotProlongAHold(t *testing.T) {
+func TestStalledComparisonDoesNotProlongALongPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const stall = 3 * time.Second
 		p, ctx := newPolled(t), WithConnection(t.Context(), 1)
-		p.expectHeld(ctx, 0, noServices)
+		p.expectDelay(ctx, 0, noServices)
 		var stalls atomic.Bool
 		p.handler.store = func() *store.Store {
 			if stalls.Swap(false) {
@@ -134,6 +134,6 @@ func TestStalledComparisonDoesNotProlongAHold(t *testing.T) {
 		}
 		time.AfterFunc(recheckInterval/2, func() { stalls.Store(true) })
 		time.AfterFunc(recheckInterval+stall+maxRest/2, func() { p.label("second") })
-		p.expectHeld(ctx, recheckInterval+stall+maxRest, noServices)
+		p.expectDelay(ctx, recheckInterval+stall+maxRest, noServices)
 	})
 }

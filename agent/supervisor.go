@@ -16,8 +16,8 @@ import (
 	"skep/plugin"
 )
 
-// worker manages the node's tasks.
-type worker struct {
+// supervisor manages the node's tasks.
+type supervisor struct {
 	executor exec.Executor
 	now      func() time.Time
 	log      *slog.Logger
@@ -38,7 +38,7 @@ type worker struct {
 	changed chan struct{}
 }
 
-// entry is one task of the node. Its fields are guarded by the worker's mutex.
+// entry is one task of the node. Its fields are guarded by the supervisor's mutex.
 type entry struct {
 	task *api.Task
 	// runner is nil if the executor cannot run the task. The status is then in rejected.
@@ -72,9 +72,9 @@ func (e *entry) status() *api.TaskStatus {
 	return e.runner.current().status
 }
 
-// newWorker returns a worker that calls refresh when the node description may have changed.
-func newWorker(cfg Config, refresh func()) *worker {
-	w := &worker{
+// newSupervisor returns a supervisor that calls refresh when the node description may have changed.
+func newSupervisor(cfg Config, refresh func()) *supervisor {
+	w := &supervisor{
 		executor: cfg.Executor,
 		now:      cfg.Now,
 		log:      cfg.Log,
@@ -91,47 +91,47 @@ func newWorker(cfg Config, refresh func()) *worker {
 }
 
 // resume starts runners for the stored tasks.
-func (w *worker) resume() error {
-	records, err := w.journal.storage.Load()
+func (s *supervisor) resume() error {
+	records, err := s.journal.storage.Load()
 	if err != nil {
 		return err
 	}
 	for _, r := range records {
 		if r.Task == nil { // incomplete record: delete it
-			w.journal.mark(r.ID, false)
+			s.journal.mark(r.ID, false)
 			continue
 		}
-		w.mu.Lock()
-		w.add(r.Task, r.Status, r.Gone)
-		w.mu.Unlock()
+		s.mu.Lock()
+		s.add(r.Task, r.Status, r.Gone)
+		s.mu.Unlock()
 	}
-	w.startWaiting()
+	s.startWaiting()
 	return nil
 }
 
 // removeUnknown removes tasks that the executor has but the storage has lost, which would
 // otherwise run forever. It waits for the removals so that a reassigned task starts from scratch.
-func (w *worker) removeUnknown(ctx context.Context) {
-	persistent, ok := w.executor.(exec.Persistent)
+func (s *supervisor) removeUnknown(ctx context.Context) {
+	persistent, ok := s.executor.(exec.Persistent)
 	if !ok {
 		return
 	}
 	kept, err := persistent.Tasks()
 	if err != nil {
-		w.log.Warn("failed to list orphaned tasks", "error", err)
+		s.log.Warn("failed to list orphaned tasks", "error", err)
 		return
 	}
 	var group sync.WaitGroup
 	for _, id := range kept {
-		w.mu.Lock()
-		_, known := w.tasks[id]
-		w.mu.Unlock()
+		s.mu.Lock()
+		_, known := s.tasks[id]
+		s.mu.Unlock()
 		if known {
 			continue
 		}
 		group.Go(func() {
 			if err := persistent.Remove(ctx, id); err != nil {
-				w.log.Warn("failed to remove orphaned task", "task.id", id, "error", err)
+				s.log.Warn("failed to remove orphaned task", "task.id", id, "error", err)
 			}
 		})
 	}
@@ -139,10 +139,10 @@ func (w *worker) removeUnknown(ctx context.Context) {
 }
 
 // record implements journal.record.
-func (w *worker) record(id string, withTask bool) (Record, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	e := w.tasks[id]
+func (s *supervisor) record(id string, withTask bool) (Record, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.tasks[id]
 	if e == nil {
 		return Record{}, false
 	}
@@ -162,7 +162,7 @@ type assignment struct {
 
 // assign applies an assignment. New tasks start only after they are stored, so that a crash cannot
 // leave an unrecorded task running.
-func (w *worker) assign(ctx context.Context, a assignment) error {
+func (s *supervisor) assign(ctx context.Context, a assignment) error {
 	assigned := make(map[string]bool)
 	secrets, configs := make(map[string]*api.Secret), make(map[string]*api.Config)
 	for _, change := range a.changes {
@@ -178,54 +178,54 @@ func (w *worker) assign(ctx context.Context, a assignment) error {
 	}
 	// Apply dependencies before tasks, regardless of their order in the message.
 	if a.complete {
-		w.deps.replace(secrets, configs, isFinalPart(a.changes))
-		w.volumes.Replace(a.changes, w.keptVolumes(a.changes))
+		s.deps.replace(secrets, configs, isFinalPart(a.changes))
+		s.volumes.Replace(a.changes, s.keptVolumes(a.changes))
 	} else {
-		w.deps.change(secrets, configs, isFinalPart(a.changes))
-		w.volumes.Assign(a.changes)
+		s.deps.change(secrets, configs, isFinalPart(a.changes))
+		s.volumes.Assign(a.changes)
 	}
 	depsChanged := a.complete || len(secrets)+len(configs) > 0
-	w.mu.Lock()
+	s.mu.Lock()
 	for _, change := range a.changes {
 		if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok && change.GetAction() == api.AssignmentChange_UPDATE && item.Task.GetId() != "" {
-			w.put(item.Task)
+			s.put(item.Task)
 			if a.complete {
-				w.resendIfStale(item.Task)
+				s.resendIfStale(item.Task)
 			}
 		}
 	}
-	for id, e := range w.tasks {
+	for id, e := range s.tasks {
 		if stays, listed := assigned[id]; listed && !stays || a.complete && !listed {
-			w.withdraw(id, e)
+			s.withdraw(id, e)
 		}
 		if depsChanged && e.runner != nil {
 			e.runner.retryNow()
 		}
 	}
-	starts := len(w.waiting) > 0
-	w.mu.Unlock()
+	starts := len(s.waiting) > 0
+	s.mu.Unlock()
 	if !starts {
 		return nil
 	}
-	if err := w.journal.flush(ctx); err != nil {
+	if err := s.journal.flush(ctx); err != nil {
 		return fmt.Errorf("store assigned tasks: %w", err)
 	}
-	w.startWaiting()
+	s.startWaiting()
 	return nil
 }
 
 // holding returns the digest of the node's assignments. It is empty until a complete assignment
 // has arrived, and while a reassigned task is being removed.
-func (w *worker) holding() string {
+func (s *supervisor) holding() string {
 	var hasher model.AssignmentHasher
-	sum, whole := w.deps.holding(&hasher)
+	sum, whole := s.deps.holding(&hasher)
 	if !whole {
 		return ""
 	}
-	sum = sum.Plus(w.volumes.Digest(&hasher))
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, e := range w.tasks {
+	sum = sum.Plus(s.volumes.Digest(&hasher))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.tasks {
 		if e.reassigned != nil {
 			return ""
 		}
@@ -244,173 +244,173 @@ func nilIf[T any](condition bool, v *T) *T {
 }
 
 // put adds or updates a task. The caller holds w.mu.
-func (w *worker) put(task *api.Task) {
-	if w.closed {
+func (s *supervisor) put(task *api.Task) {
+	if s.closed {
 		return
 	}
-	e := w.tasks[task.GetId()]
+	e := s.tasks[task.GetId()]
 	switch {
 	case e == nil:
-		w.add(task, task.GetStatus(), false)
-		w.journal.mark(task.GetId(), true)
+		s.add(task, task.GetStatus(), false)
+		s.journal.mark(task.GetId(), true)
 	case e.gone:
 		e.reassigned = task
 	case e.runner == nil:
 	case e.runner.assigned(task):
 		e.task = task
-		w.journal.mark(task.GetId(), true)
+		s.journal.mark(task.GetId(), true)
 	}
 }
 
 // add creates a task's runner for startWaiting to start. The caller holds w.mu.
-func (w *worker) add(task *api.Task, status *api.TaskStatus, gone bool) {
+func (s *supervisor) add(task *api.Task, status *api.TaskStatus, gone bool) {
 	id := task.GetId()
 	e := &entry{task: task, gone: gone}
-	w.tasks[id] = e
-	controller, err := w.executor.Controller(task, taskDependencies{&w.deps, w.volumes, task})
+	s.tasks[id] = e
+	controller, err := s.executor.Controller(task, taskDependencies{&s.deps, s.volumes, task})
 	if err != nil {
 		e.rejected = status
 		if !model.Terminal(status.GetState()) {
 			e.rejected = &api.TaskStatus{
 				State:     api.TaskState_REJECTED,
-				Timestamp: timestamppb.New(w.now()),
+				Timestamp: timestamppb.New(s.now()),
 				Message:   "resolving controller failed",
 				Err:       err.Error(),
 			}
 			if status.GetState() >= api.TaskState_STARTING {
 				e.rejected.State = api.TaskState_FAILED
 			}
-			w.journal.mark(id, false)
-			w.outbox.put(id, e.rejected)
+			s.journal.mark(id, false)
+			s.outbox.put(id, e.rejected)
 		}
 		if gone {
-			delete(w.tasks, id)
-			w.journal.mark(id, false)
+			delete(s.tasks, id)
+			s.journal.mark(id, false)
 		}
 		return
 	}
 	if status == nil {
 		status = &api.TaskStatus{}
 	}
-	e.runner = &taskRunner{id: id, controller: controller, now: w.now, report: w.report, log: w.log, task: task, status: status}
+	e.runner = &taskRunner{id: id, controller: controller, now: s.now, report: s.report, log: s.log, task: task, status: status}
 	if gone {
 		e.runner.requestRemoval(removeTask)
 	}
-	w.waiting = append(w.waiting, e)
+	s.waiting = append(s.waiting, e)
 }
 
 // withdraw starts the removal of a task. The caller holds w.mu.
-func (w *worker) withdraw(id string, e *entry) {
+func (s *supervisor) withdraw(id string, e *entry) {
 	e.reassigned = nil
 	if e.gone {
 		return
 	}
 	e.gone = true
-	w.outbox.drop(id)
-	w.journal.mark(id, false)
+	s.outbox.drop(id)
+	s.journal.mark(id, false)
 	if e.runner == nil {
-		w.forget(id)
+		s.forget(id)
 		return
 	}
 	e.runner.requestRemoval(removeTask)
 }
 
 // forget deletes the entry of a removed task. The caller holds w.mu.
-func (w *worker) forget(id string) {
-	delete(w.tasks, id)
-	w.journal.mark(id, false)
-	w.wake()
+func (s *supervisor) forget(id string) {
+	delete(s.tasks, id)
+	s.journal.mark(id, false)
+	s.wake()
 }
 
 // wake notifies the goroutines waiting for a change. The caller holds w.mu.
-func (w *worker) wake() {
-	close(w.changed)
-	w.changed = make(chan struct{})
-	w.volumes.Ended()
+func (s *supervisor) wake() {
+	close(s.changed)
+	s.changed = make(chan struct{})
+	s.volumes.Ended()
 }
 
 // startWaiting starts the runners in w.waiting.
-func (w *worker) startWaiting() {
-	w.mu.Lock()
-	waiting := w.waiting
-	w.waiting = nil
-	w.mu.Unlock()
+func (s *supervisor) startWaiting() {
+	s.mu.Lock()
+	waiting := s.waiting
+	s.waiting = nil
+	s.mu.Unlock()
 	for _, e := range waiting {
-		w.spawn(func(ctx context.Context) {
+		s.spawn(func(ctx context.Context) {
 			if e.runner.run(ctx) {
-				w.removed(ctx, e)
+				s.removed(ctx, e)
 			}
 		})
 	}
 }
 
 // removed deletes the entry of a removed task and restarts the task if it was reassigned.
-func (w *worker) removed(ctx context.Context, e *entry) {
-	w.mu.Lock()
-	w.forget(e.task.GetId())
+func (s *supervisor) removed(ctx context.Context, e *entry) {
+	s.mu.Lock()
+	s.forget(e.task.GetId())
 	if e.reassigned != nil {
-		w.put(e.reassigned)
+		s.put(e.reassigned)
 	}
-	starts := len(w.waiting) > 0
-	w.mu.Unlock()
-	if starts && w.journal.flush(ctx) == nil { // on error, the next assignment starts them
-		w.startWaiting()
+	starts := len(s.waiting) > 0
+	s.mu.Unlock()
+	if starts && s.journal.flush(ctx) == nil { // on error, the next assignment starts them
+		s.startWaiting()
 	}
 }
 
 // report stores a new task status and queues it for the managers.
-func (w *worker) report(id string, status *api.TaskStatus) {
-	w.mu.Lock()
-	e := w.tasks[id]
+func (s *supervisor) report(id string, status *api.TaskStatus) {
+	s.mu.Lock()
+	e := s.tasks[id]
 	known := e != nil && !e.gone
 	if known {
-		w.journal.mark(id, false)
-		w.outbox.put(id, status)
+		s.journal.mark(id, false)
+		s.outbox.put(id, status)
 	}
 	if state := status.GetState(); state == api.TaskState_STARTING || model.Terminal(state) {
-		w.wake()
+		s.wake()
 	}
-	w.mu.Unlock()
+	s.mu.Unlock()
 }
 
 // resendIfStale queues a task's status if the managers have a different one, since a report from
 // an earlier session may have been lost. Resending all statuses would overload a new leader.
-func (w *worker) resendIfStale(task *api.Task) {
-	if e := w.tasks[task.GetId()]; e != nil && !e.gone {
+func (s *supervisor) resendIfStale(task *api.Task) {
+	if e := s.tasks[task.GetId()]; e != nil && !e.gone {
 		if current := e.status(); !sameStatus(current, task.GetStatus()) {
-			w.outbox.put(task.GetId(), current)
+			s.outbox.put(task.GetId(), current)
 		}
 	}
 }
 
 // leave stops and removes all tasks and rejects new ones. Tasks that remain when ctx is done are
 // killed.
-func (w *worker) leave(ctx context.Context) error {
-	w.removeAll(shutdownAndRemove)
-	if w.waitEmpty(ctx) {
-		return w.volumes.Leave(ctx)
+func (s *supervisor) leave(ctx context.Context) error {
+	s.removeAll(shutdownAndRemove)
+	if s.waitEmpty(ctx) {
+		return s.volumes.Leave(ctx)
 	}
-	w.removeAll(terminateAndRemove)
+	s.removeAll(terminateAndRemove)
 	const killTimeout = 10 * time.Second
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTimeout)
 	defer cancel()
-	if w.waitEmpty(last) {
-		return w.volumes.Leave(last)
+	if s.waitEmpty(last) {
+		return s.volumes.Leave(last)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return fmt.Errorf("%d tasks could not be stopped: %w", len(w.tasks), context.Cause(ctx))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fmt.Errorf("%d tasks could not be stopped: %w", len(s.tasks), context.Cause(ctx))
 }
 
-func (w *worker) removeAll(mode removalMode) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.closed = true
-	for id, e := range w.tasks {
+func (s *supervisor) removeAll(mode removalMode) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for id, e := range s.tasks {
 		e.gone, e.reassigned = true, nil
-		w.journal.mark(id, false)
+		s.journal.mark(id, false)
 		if e.runner == nil {
-			w.forget(id)
+			s.forget(id)
 		} else {
 			e.runner.requestRemoval(mode)
 		}
@@ -418,17 +418,17 @@ func (w *worker) removeAll(mode removalMode) {
 }
 
 // waitEmpty waits until all tasks are removed. It returns false if ctx is done first.
-func (w *worker) waitEmpty(ctx context.Context) bool {
-	return w.waitUntil(ctx, func() bool { return len(w.tasks) == 0 })
+func (s *supervisor) waitEmpty(ctx context.Context) bool {
+	return s.waitUntil(ctx, func() bool { return len(s.tasks) == 0 })
 }
 
 // waitUntil calls done, with w.mu held, after each change until it returns true. It returns false
 // if ctx is done first.
-func (w *worker) waitUntil(ctx context.Context, done func() bool) bool {
+func (s *supervisor) waitUntil(ctx context.Context, done func() bool) bool {
 	for {
-		w.mu.Lock()
-		current, changed := done(), w.changed
-		w.mu.Unlock()
+		s.mu.Lock()
+		current, changed := done(), s.changed
+		s.mu.Unlock()
 		if current {
 			return true
 		}

@@ -40,9 +40,9 @@ type Engine interface {
 	EnsureVolumeID(mountpoint string) string
 }
 
-// Config configures a Worker.
+// Config configures a Runner.
 type Config struct {
-	// Engine is nil without a paired engine. The worker can then only probe a repository.
+	// Engine is nil without a paired engine. The Runner can then only probe a repository.
 	Engine Engine
 	// RequireMounted is required with an Engine. It returns an error of the kind Unavailable if the disk with a folder
 	// is not mounted. An exchange or a cleanup is then repeated, because an earlier attempt may have changed that disk.
@@ -56,8 +56,8 @@ type Config struct {
 	NoExec bool
 }
 
-// Worker answers the requests for one node.
-type Worker struct {
+// Runner answers the requests for one node.
+type Runner struct {
 	Config
 	fetches *semaphore.Weighted
 	// stages lets one request at a time exchange or remove stages. One that the leader has given up may arrive late.
@@ -68,17 +68,17 @@ type Worker struct {
 	pauses *semaphore.Weighted
 }
 
-// New returns a Worker.
-func New(cfg Config) *Worker {
-	return &Worker{
+// New returns a Runner.
+func New(cfg Config) *Runner {
+	return &Runner{
 		Config: cfg, fetches: semaphore.NewWeighted(maxFetches),
 		stages: semaphore.NewWeighted(1), copies: semaphore.NewWeighted(1), pauses: semaphore.NewWeighted(1),
 	}
 }
 
 // Do answers a request. An error that a retry cannot help has the kind Precondition.
-func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
-	repository := restic.Repository{BackupRepository: r.GetRepository(), CacheDir: w.CacheDir}
+func (rn *Runner) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+	repository := restic.Repository{BackupRepository: r.GetRepository(), CacheDir: rn.CacheDir}
 	if r.GetRepository() != nil {
 		if err := restic.Validate(r.Repository); err != nil {
 			return nil, model.Errorf(model.Precondition, "%w", err)
@@ -86,67 +86,67 @@ func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeB
 	}
 	switch {
 	case r.GetAction() == skep.NodeBackupRequest_PROBE:
-		return w.probe(ctx, repository, r.Data)
-	case w.Engine == nil:
+		return rn.probe(ctx, repository, r.Data)
+	case rn.Engine == nil:
 		return nil, model.Errorf(model.Precondition, "its swarmd runs without --engine")
 	}
 	switch r.GetAction() {
 	case skep.NodeBackupRequest_SAVE:
-		return &skep.NodeBackupReply{Saved: w.save(ctx, repository, r)}, ctx.Err()
+		return &skep.NodeBackupReply{Saved: rn.save(ctx, repository, r)}, ctx.Err()
 	case skep.NodeBackupRequest_MEASURE:
-		return &skep.NodeBackupReply{Saved: w.measure(ctx, r.Data)}, nil
+		return &skep.NodeBackupReply{Saved: rn.measure(ctx, r.Data)}, nil
 	case skep.NodeBackupRequest_FETCH:
-		return w.fetch(ctx, repository, r)
+		return rn.fetch(ctx, repository, r)
 	case skep.NodeBackupRequest_LOAD:
-		return w.load(ctx, repository, r)
+		return rn.load(ctx, repository, r)
 	case skep.NodeBackupRequest_DISCARD:
-		return w.discard(ctx, r)
+		return rn.discard(ctx, r)
 	case skep.NodeBackupRequest_EXCHANGE:
-		return w.alone(ctx, r, w.exchange)
+		return rn.alone(ctx, r, rn.exchange)
 	case skep.NodeBackupRequest_CLEAN:
-		return w.alone(ctx, r, w.clean)
+		return rn.alone(ctx, r, rn.clean)
 	case skep.NodeBackupRequest_UNDO:
-		return w.alone(ctx, r, w.undo)
+		return rn.alone(ctx, r, rn.undo)
 	}
 	return nil, model.Errorf(model.Unimplemented, "its swarmd does not support this backup operation: upgrade it")
 }
 
 // alone answers a request while no other one changes a stage.
-func (w *Worker) alone(
+func (rn *Runner) alone(
 	ctx context.Context, r *skep.NodeBackupRequest, answer func(context.Context, *skep.NodeBackupRequest) (*skep.NodeBackupReply, error),
 ) (*skep.NodeBackupReply, error) {
-	if err := w.stages.Acquire(ctx, 1); err != nil {
+	if err := rn.stages.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer w.stages.Release(1)
+	defer rn.stages.Release(1)
 	return answer(ctx, r)
 }
 
-func (w *Worker) probe(ctx context.Context, repository restic.Repository, data []*skep.NodeData) (*skep.NodeBackupReply, error) {
+func (rn *Runner) probe(ctx context.Context, repository restic.Repository, data []*skep.NodeData) (*skep.NodeBackupReply, error) {
 	id, err := repository.Probe(ctx)
 	if err != nil {
 		return nil, model.Errorf(model.Precondition, "%w", err)
 	}
 	_ = repository.RemoveStaleLocks(ctx) // otherwise they expire
 	reply := &skep.NodeBackupReply{RepositoryId: id}
-	if w.Engine != nil && restic.IsFolder(repository.BackupRepository) {
-		reply.SameDisk = w.onDiskOf(ctx, repository.Location, data)
+	if rn.Engine != nil && restic.IsFolder(repository.BackupRepository) {
+		reply.SameDisk = rn.onDiskOf(ctx, repository.Location, data)
 	}
 	return reply, nil
 }
 
 // onDiskOf names the data that is on the same disk as a folder.
-func (w *Worker) onDiskOf(ctx context.Context, folder string, data []*skep.NodeData) (names []string) {
+func (rn *Runner) onDiskOf(ctx context.Context, folder string, data []*skep.NodeData) (names []string) {
 	sameDisk := func(path string) bool {
 		var a, b unix.Stat_t
 		return unix.Stat(folder, &a) == nil && unix.Stat(path, &b) == nil && a.Dev == b.Dev
 	}
 	for _, d := range data {
-		if path, err := w.locate(ctx, d); err == nil && sameDisk(path) {
+		if path, err := rn.locate(ctx, d); err == nil && sameDisk(path) {
 			names = append(names, d.Name)
 		}
 	}
-	if info, err := w.Engine.Docker(ctx).Info(ctx, client.InfoOptions{}); len(names) == 0 && err == nil && sameDisk(info.Info.DockerRootDir) {
+	if info, err := rn.Engine.Docker(ctx).Info(ctx, client.InfoOptions{}); len(names) == 0 && err == nil && sameDisk(info.Info.DockerRootDir) {
 		return []string{"the engine's volumes"}
 	}
 	return names
@@ -156,14 +156,14 @@ func (w *Worker) onDiskOf(ctx context.Context, folder string, data []*skep.NodeD
 var errAbsent = errors.New("it does not exist")
 
 // locate returns the path of some data, free of links. It fails for a folder whose disk is not mounted.
-func (w *Worker) locate(ctx context.Context, d *skep.NodeData) (string, error) {
+func (rn *Runner) locate(ctx context.Context, d *skep.NodeData) (string, error) {
 	path := d.Path
 	if path != "" {
-		if err := w.RequireMounted(ctx, path); err != nil {
+		if err := rn.RequireMounted(ctx, path); err != nil {
 			return "", err
 		}
 	} else {
-		found, err := w.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{})
+		found, err := rn.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{})
 		switch {
 		case errdefs.IsNotFound(err):
 			return "", errAbsent
@@ -187,8 +187,8 @@ func (w *Worker) locate(ctx context.Context, d *skep.NodeData) (string, error) {
 }
 
 // writers returns the containers that run, or are paused, and can write to any of the data.
-func (w *Worker) writers(ctx context.Context, data ...*skep.NodeData) ([]container.Summary, error) {
-	list, err := w.Engine.Docker(ctx).ContainerList(ctx, client.ContainerListOptions{})
+func (rn *Runner) writers(ctx context.Context, data ...*skep.NodeData) ([]container.Summary, error) {
+	list, err := rn.Engine.Docker(ctx).ContainerList(ctx, client.ContainerListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("its engine failed to list the containers: %w", err)
 	}
