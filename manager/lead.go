@@ -151,7 +151,7 @@ func (m *Manager) serve(ctx context.Context) error {
 		if err := directstop.NoteRestore(ctx, m.store); err != nil {
 			return fmt.Errorf("mark the tasks that may have been stopped: %w", err)
 		}
-		if err := thirdparty.Record(ctx, m.store, m.cfg.Now()); err != nil {
+		if err := thirdparty.RecordRestored(ctx, m.store, m.cfg.Now()); err != nil {
 			return fmt.Errorf("record the restored images: %w", err)
 		}
 		if err := claims.SwarmForced(ctx, m.store); err != nil {

@@ -36,7 +36,7 @@ type engineParts struct {
 }
 
 func newEngineParts(engine *localengine.Engine, dir *stateDir, secrets taskfiles.Dir, log *slog.Logger) *engineParts {
-	listings, kills := new(localengine.Cache), new(taskcontainer.MemoryKills)
+	listings, kills := new(localengine.ListingCache), new(taskcontainer.MemoryKills)
 	folders := &hostfolders.Tracker{EditMountPoints: dir.editMountPoints, EditTemporary: dir.editTemporaryFolders, Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, EditUses: dir.editImageUses, Log: log}
 	compose := &composehistory.Recorder{

@@ -18,7 +18,7 @@ func (n *node) newEnforcer(p *pairer) *firewallnode.Enforcer {
 	}
 	enforcer := &firewallnode.Enforcer{Node: linkedNode{p}, Table: n.firewall, Tunnel: n.wireguard, Log: n.cfg.Log}
 	if n.engine != nil {
-		enforcer.Engine = &firewallnode.Reader{Engine: n.engine}
+		enforcer.Engine = &firewallnode.RuleReader{Engine: n.engine}
 	}
 	return enforcer
 }

@@ -73,16 +73,16 @@ type node struct {
 	rootKey  []byte           // set until a new swarm's cluster object is durable
 
 	// These exist once the node is a member.
-	identity *ca.Identity
-	conn     *connector
-	certs    *certRenewer
-	pairing  *pairer
-	agent    *agent.Agent
-	tunnels  *nodelinknode.Responder
-	backups  *backupnode.Runner
-	parts    *engineParts                // nil without Config.Engine
-	guard    *fencingnode.Guard          // likewise
-	names    *reservednamesnode.Reserver // likewise
+	identity  *ca.Identity
+	conn      *connector
+	certs     *certRenewer
+	pairing   *pairer
+	agent     *agent.Agent
+	responder *nodelinknode.Responder
+	backups   *backupnode.Runner
+	parts     *engineParts                // nil without Config.Engine
+	guard     *fencingnode.Guard          // likewise
+	names     *reservednamesnode.Reserver // likewise
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]
@@ -286,7 +286,7 @@ func (n *node) newAgent(ctx context.Context) (close func() error, err error) {
 		return nil, errors.Join(err, closeExecutor())
 	}
 	close = func() error { return errors.Join(closeExecutor(), closeStorage()) }
-	n.tunnels = n.newResponder()
+	n.responder = n.newResponder()
 	var plugins []*api.PluginDescription
 	if n.cfg.Engine != "" {
 		plugins = append(plugins, pair.EnginePlugin())
@@ -299,7 +299,7 @@ func (n *node) newAgent(ctx context.Context) (close func() error, err error) {
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage, Plugins: plugins,
 		Connect: n.conn.connect, ManagerCount: n.conn.managerCount, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
 		PluginDir: n.cfg.PluginDir, VolumesDir: n.dir.join(volumesDir),
-		Alongside: n.tunnels.Listen, Now: n.cfg.Now, Log: n.cfg.Log,
+		Alongside: n.responder.Listen, Now: n.cfg.Now, Log: n.cfg.Log,
 	})
 	if err != nil {
 		return nil, errors.Join(err, close())

@@ -165,7 +165,7 @@ func asRestored(ctx context.Context, s *store.Snapshot, now time.Time, options R
 	if err := options.apply(ctx, fork); err != nil {
 		return nil, fmt.Errorf("set the restored swarm apart from the original: %w", err)
 	}
-	if err := thirdparty.Record(ctx, fork, now); err != nil {
+	if err := thirdparty.RecordRestored(ctx, fork, now); err != nil {
 		return nil, fmt.Errorf("record the restored images: %w", err)
 	}
 	s, err := claims.SwarmRestored(fork.Read(), now)

@@ -51,7 +51,7 @@ func WarnOfStaleCopies(ctx context.Context, a *command.App, control api.ControlC
 func applyCommand(stack string, files *skep.ProjectFiles) string {
 	needsFlags := files.IgnoreUnsupported || len(files.ComposeFiles)+len(files.EnvFiles)+len(files.Profiles) > 0
 	if needsFlags || !command.IsProjectHere(stack) {
-		return copiedfiles.Command(stack, files)
+		return copiedfiles.RefreshCommand(stack, files)
 	}
 	return "swarmctl up --preserve-scale"
 }

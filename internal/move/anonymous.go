@@ -24,7 +24,7 @@ func (p *planner) checkAnonymousData(stopped []*api.Task) {
 		}
 		// Replicas do not share such a volume, so a service with several cannot depend on one.
 		isDispensable := !claims.HasOneReplica(svc) || state.LocalDataPolicyOf(svc.Spec.Annotations) == state.LocalDataMove
-		volumes, _ := anonymous.AnonymousOf(p.s, p.index, t)
+		volumes, _ := anonymous.VolumesOf(p.s, p.index, t)
 		for _, v := range volumes {
 			if !v.HasData {
 				continue

@@ -135,7 +135,7 @@ func (d *Dispatcher) adaptTasks(nodeID string, messages []*api.AssignmentsMessag
 	for _, message := range messages {
 		for _, change := range message.GetChanges() {
 			if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok {
-				item.Task = readiness.Apply(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
+				item.Task = readiness.WithStartCheck(snapshot, ownnames.Apply(hostname.Apply(redirect.Apply(item.Task))))
 				item.Task = olderengine.Adapt(node, copiedfiles.MountLive(item.Task))
 			}
 		}

@@ -121,7 +121,7 @@ func (g Grant) CheckAddedTo(r *skep.Rights) error {
 	if list := g.Kind.List(r); list != nil {
 		*list = append(*list, g.Value)
 	}
-	return CheckRights(r)
+	return Check(r)
 }
 
 // GrantCommand returns the shell command that adds grants to a user and withdraws none.

@@ -32,8 +32,8 @@ var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]+$`)
 // RoleName returns "admin", "read" or "deploy".
 func RoleName(role skep.Rights_Role) string { return strings.ToLower(role.String()) }
 
-// CheckRights returns an Invalid error unless r can be given to a user.
-func CheckRights(r *skep.Rights) error {
+// Check returns an Invalid error unless r can be given to a user.
+func Check(r *skep.Rights) error {
 	switch role := r.GetRole(); {
 	case role < skep.Rights_ADMIN || role > skep.Rights_DEPLOY:
 		return model.Errorf(model.Invalid, "the role must be admin, read or deploy")

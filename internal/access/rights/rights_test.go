@@ -48,7 +48,7 @@ func TestCheckRights(t *testing.T) {
 		{deploy(&skep.Grants{Binds: []string{"/srv", "/srv/a:ro"}}), "inside the writable"},
 	}
 	for _, test := range tests {
-		err := rights.CheckRights(test.rights)
+		err := rights.Check(test.rights)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%.100v: got %v, want %q", test.rights, err, test.want)
 		}

@@ -38,7 +38,7 @@ func (s *Server) CreateUser(ctx context.Context, r *skep.CreateUserRequest) (*sk
 	if err := model.CheckObjectName("user", r.GetName()); err != nil {
 		return nil, err
 	}
-	if err := rights.CheckRights(r.GetRights()); err != nil {
+	if err := rights.Check(r.GetRights()); err != nil {
 		return nil, err
 	}
 	return s.certify(ctx, r.GetCsr(), r.GetTtl(), func(tx *store.Tx) (*skep.User, error) {
@@ -102,7 +102,7 @@ func (s *Server) certify(
 
 // UpdateUser replaces a user's rights.
 func (s *Server) UpdateUser(ctx context.Context, r *skep.UpdateUserRequest) (u *skep.User, _ error) {
-	if err := rights.CheckRights(r.GetRights()); err != nil {
+	if err := rights.Check(r.GetRights()); err != nil {
 		return nil, err
 	}
 	err := s.Store.Update(ctx, func(tx *store.Tx) (err error) {

@@ -3,78 +3,131 @@ package anonymous
 import (
 	"fmt"
 	"path"
-	"slices"
+	"regexp"
 	"strings"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
+	"skep/internal/state"
+	"skep/internal/sys/escape"
 	"skep/model"
+	"skep/model/template"
+	"skep/store"
 )
 
-// IsClaim reports whether c is a claim to an image volume.
-func IsClaim(c *skep.VolumeClaim) bool {
-	return imagevolume.IsProvisional(c.GetSource()) || strings.HasPrefix(c.GetSource(), fmt.Sprintf("%s.%d.", c.GetService(), c.GetSlot()))
+// SubstantialBytes is how much a task must have written to an anonymous volume for health and moves to call it data.
+const SubstantialBytes = 256 << 10
+
+var anonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+// IsVolumeName reports whether an engine has chosen the name of a volume.
+func IsVolumeName(name string) bool { return anonymousName.MatchString(name) }
+
+// IsVolumeDirectory reports whether an engine keeps the files of an anonymous volume in dir.
+func IsVolumeDirectory(dir string) bool {
+	return path.Base(dir) == "_data" && IsVolumeName(path.Base(path.Dir(dir)))
 }
 
-// Matches reports whether m gives the slot of c the volume of c.
-func Matches(c *skep.VolumeClaim, m *api.Mount) bool {
-	return SourceInSlot(m, c.GetSlot()) == c.GetSource()
+// Volume is an anonymous volume of a running task, or one that its project's build fills, as its node reports it.
+type Volume struct {
+	*skep.WritableMount
+	Container *skep.TaskContainer
+	Task      *api.Task
+	Node      *api.Node
 }
 
-// SourceInSlot returns the source of m for one replica. Other templates stay as they are.
-func SourceInSlot(m *api.Mount, slot uint64) string {
-	return strings.ReplaceAll(m.GetSource(), imagevolume.SlotTemplate, fmt.Sprint(slot))
-}
-
-// ClaimedMount returns the mount of a service to which c is a claim, or nil.
-func ClaimedMount(spec *api.ServiceSpec, c *skep.VolumeClaim) *api.Mount {
-	if c.GetService() != spec.GetAnnotations().GetName() {
-		return nil
+// VolumesOf returns the anonymous volumes of t outside of temporary paths. complete is false if t may have others.
+func VolumesOf(s *store.Snapshot, x *claims.Index, t *api.Task) (found []Volume, complete bool) {
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	if !x.Reports(n) {
+		return nil, false
 	}
-	for _, m := range spec.GetTask().GetContainer().GetMounts() {
-		if Matches(c, m) {
-			return m
+	report := x.Inventory(n.GetId()).GetReport()
+	for _, c := range report.Containers {
+		if c.TaskId != t.GetId() {
+			continue
 		}
-	}
-	return nil
-}
-
-// IsAnonymous reports whether m asks for an anonymous volume.
-func IsAnonymous(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() == "" }
-
-// MountAt returns the mount of a task at a path, or nil.
-func MountAt(task *api.TaskSpec, target string) *api.Mount {
-	for _, m := range task.GetContainer().GetMounts() {
-		if path.Clean(m.GetTarget()) == path.Clean(target) {
-			return m
+		for _, m := range c.Mounts {
+			isAnonymous := m.Anonymous && !claims.Temporary(m.Target) && MountAt(t.GetSpec(), m.Target).GetSource() == ""
+			if isAnonymous || imagevolume.IsBuilt(m.Source) {
+				found = append(found, Volume{WritableMount: m, Container: c, Task: t, Node: n})
+			}
 		}
+		return found, true
 	}
-	return nil
+	return nil, report.ContainersComplete
 }
 
-// Paths returns the sorted paths of spec at which an engine would create an anonymous volume that can be written. image
-// may be nil.
-func Paths(spec *api.ServiceSpec, image *skep.ImageVolumes) []string {
-	paths := slices.Clone(image.GetPaths())
-	for _, m := range spec.GetTask().GetContainer().GetMounts() {
-		paths = append(paths, path.Clean(m.GetTarget()))
+// IsBuilt reports whether the project's build fills the volume. It lasts until that changes its files.
+func (a Volume) IsBuilt() bool { return imagevolume.IsBuilt(a.Source) }
+
+// Expand returns the name that the source of a mount has for the task.
+func (a Volume) Expand(source string) string {
+	name, _ := template.New(a.Task, template.NodeOf(a.Node.GetId(), a.Node.GetDescription())).Expand(source) // the spec was checked
+	return name
+}
+
+// HowToCopy returns the step that copies the data to a new volume, or to a folder if the name is an absolute path.
+// The container stays paused, so that it accepts no write that the copy lacks.
+func (a Volume) HowToCopy(name string) string {
+	commands, copying := copySteps(a.Directory, name)
+	if a.Container.State != skep.TaskContainer_PAUSED {
+		commands = append(commands, "docker pause "+a.Container.Name)
 	}
-	paths = slices.DeleteFunc(paths, func(p string) bool { return !imagevolume.Fits(spec, p) || strings.Contains(p, "{{") })
-	slices.Sort(paths)
-	return slices.Compact(paths)
+	step := fmt.Sprintf("run '%s' as root on %s", strings.Join(append(commands, copying...), " && "), state.NodeName(a.Node))
+	if path.IsAbs(name) {
+		step += " (it copies only to an empty folder, so remove what a failed copy has left)"
+	}
+	return step
 }
 
-// Overlaps reports whether an update or a rollback of spec starts a task before it stops the old one.
-func Overlaps(spec *api.ServiceSpec) bool {
-	return spec.GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST || spec.GetRollback().GetOrder() == api.UpdateConfig_START_FIRST
+// copySteps returns the shell commands that copy the directory of a volume: those that only check, and those that copy.
+// A plan takes the volume as proof of the copy, so it is created last. They fail and change nothing if the destination
+// is in use or has files.
+func copySteps(dir, name string) (checks, copying []string) {
+	if path.IsAbs(name) {
+		folder := escape.Argument(name)
+		return []string{"! ls -A " + folder + " 2>/dev/null | grep -vx -e lost+found -e .gitkeep"}, []string{"cp -a " + escape.Argument(dir+"/.") + " " + folder}
+	}
+	stage, destination := escape.Argument(dir+".copy"), escape.Argument(siblingDirectory(dir, name))
+	return []string{failIfUsed(name), "! ls -A " + destination + " 2>/dev/null | grep ."},
+		[]string{"cp -aT " + escape.Argument(dir) + " " + stage, "docker volume create " + escape.Argument(name), "mv -T " + stage + " " + destination}
 }
 
-// PrefersImageFiles reports whether each task of spec starts with the files that a pulled image has at a path, instead of
-// getting a volume for data there. CI may have built that image, and a lasting volume would hide its next code.
-func PrefersImageFiles(spec *api.ServiceSpec) bool { return model.Job(spec) || Overlaps(spec) }
+// failIfUsed returns a shell command that lists the running containers with a volume, and fails if there is one.
+func failIfUsed(name string) string {
+	return "! docker ps -q --filter volume=" + escape.Argument(name) + " | grep ."
+}
 
-// SameImage reports whether two tasks name the same image.
-func SameImage(a, b *api.TaskSpec) bool {
-	return a.GetContainer().GetImage() == b.GetContainer().GetImage()
+// siblingDirectory returns the directory of a volume on the engine that has another one in dir.
+func siblingDirectory(dir, name string) string {
+	return path.Join(path.Dir(path.Dir(dir)), name, path.Base(dir))
+}
+
+// SuggestedSource returns the name of the volume that [HowToMount] gives a path.
+func SuggestedSource(spec *api.ServiceSpec, target string) string {
+	name := spec.GetAnnotations().GetName()
+	if spec.GetReplicated() == nil {
+		return name + "." + imagevolume.Key(path.Clean(target))
+	}
+	return imagevolume.Source(name, target)
+}
+
+// HowToMount returns the step that gives a path of a service a named volume.
+func HowToMount(spec *api.ServiceSpec, target string) string {
+	name, source := spec.GetAnnotations().GetName(), SuggestedSource(spec, target)
+	stack, inStack := spec.GetAnnotations().GetLabels()[model.StackLabel]
+	if !inStack {
+		mount := fmt.Sprintf("type=volume,source=%s,target=%s", source, target)
+		return fmt.Sprintf("run 'swarmctl service update --mount-add %s %s'", escape.Argument(mount), name)
+	}
+	key := strings.TrimPrefix(name, stack+"_") + "-" + imagevolume.Key("/"+path.Base(target))
+	instead := ""
+	if m := MountAt(spec.GetTask(), target); m != nil && IsMount(m) {
+		instead = " in place of the anonymous one"
+	}
+	return fmt.Sprintf(`add '- %s:%s' to the service's volumes%s and '%s: {name: "%s"}' to the top-level volumes`,
+		key, target, instead, key, source)
 }

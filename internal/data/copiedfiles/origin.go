@@ -56,9 +56,9 @@ func Path(folder string, c *skep.FileCopy) string {
 	return filepath.Join(folder, c.Path)
 }
 
-// Command returns the command that deploys a project again, in its folder. It pulls no newer image, which might
+// RefreshCommand returns the command that deploys a project again, in its folder. It pulls no newer image, which might
 // replace one that was built, and keeps the replica counts.
-func Command(stack string, files *skep.ProjectFiles) string {
+func RefreshCommand(stack string, files *skep.ProjectFiles) string {
 	command := "swarmctl stack deploy --compose --resolve-image changed --preserve-scale"
 	add := func(flag string, values []string) {
 		for _, value := range values {

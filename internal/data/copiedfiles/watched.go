@@ -81,8 +81,8 @@ func Checks(s *store.Snapshot, nodeID string, last *skep.VolumeReport) (checks [
 	return checks
 }
 
-// Date sets the time of the differences that a report is the first to have.
-func Date(report *skep.VolumeReport, now time.Time) {
+// DateDifferences sets the time of the differences that a report is the first to have.
+func DateDifferences(report *skep.VolumeReport, now time.Time) {
 	for _, c := range report.StaleCopies {
 		c.DiffersSince = cmp.Or(c.DiffersSince, timestamppb.New(now))
 	}

@@ -26,7 +26,7 @@ func WritableMounts(mounts []container.MountPoint) []*skep.WritableMount {
 		case !m.RW:
 		case m.Type == mount.TypeVolume:
 			writable = append(writable, &skep.WritableMount{
-				Source: m.Name, Target: m.Destination, Anonymous: anonymous.IsAnonymousName(m.Name),
+				Source: m.Name, Target: m.Destination, Anonymous: anonymous.IsVolumeName(m.Name),
 			})
 		case IsHostPath(m):
 			writable = append(writable, &skep.WritableMount{Source: m.Source, Target: m.Destination})

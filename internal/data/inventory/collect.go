@@ -178,7 +178,7 @@ func (s *Server) poll(
 		Stamps: request.Stamps, Superseded: request.Superseded, Routine: routine, Copies: checks, Folders: folders,
 	}, timeout)
 	if err == nil {
-		copiedfiles.Date(report, began)
+		copiedfiles.DateDifferences(report, began)
 		p.failingSince = time.Time{}
 	} else if p.failingSince.IsZero() {
 		p.failingSince = began

@@ -39,9 +39,9 @@ type EarlyTasks struct {
 	AskingMachine []string
 }
 
-// Cache keeps the latest listing while the engine's events show no change, so that an idle engine is asked little.
+// ListingCache keeps the latest listing while the engine's events show no change, so that an idle engine is asked little.
 // The zero value keeps none.
-type Cache struct {
+type ListingCache struct {
 	mu        sync.Mutex
 	following bool
 	changes   uint64
@@ -49,7 +49,7 @@ type Cache struct {
 }
 
 // Follow says whether swarmd receives the engine's events from now on.
-func (c *Cache) Follow(following bool) {
+func (c *ListingCache) Follow(following bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.following, c.latest = following, nil
@@ -57,7 +57,7 @@ func (c *Cache) Follow(following bool) {
 }
 
 // Outdate discards the latest listing, and those that are being made. The result is for Keep.
-func (c *Cache) Outdate() (changes uint64) {
+func (c *ListingCache) Outdate() (changes uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.latest = nil
@@ -66,7 +66,7 @@ func (c *Cache) Outdate() (changes uint64) {
 }
 
 // Keep stores a listing that was begun when Outdate returned changes.
-func (c *Cache) Keep(fresh *Listing, changes uint64) {
+func (c *ListingCache) Keep(fresh *Listing, changes uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.following && c.changes == changes {
@@ -75,7 +75,7 @@ func (c *Cache) Keep(fresh *Listing, changes uint64) {
 }
 
 // Current returns the latest listing, or nil if it may be outdated.
-func (c *Cache) Current() *Listing {
+func (c *ListingCache) Current() *Listing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.latest == nil || time.Since(c.latest.At) >= maxListingAge {

@@ -29,7 +29,7 @@ func (h *check) checkAnonymousData() {
 			if !exists || model.Job(svc.GetSpec()) || !model.Wanted(t.GetDesiredState()) {
 				continue
 			}
-			volumes, _ := anonymous.AnonymousOf(s, x, t)
+			volumes, _ := anonymous.VolumesOf(s, x, t)
 			for _, v := range volumes {
 				if v.HasData && !v.IsBuilt() {
 					found = append(found, anonymousData(svc, v))
@@ -40,7 +40,7 @@ func (h *check) checkAnonymousData() {
 	h.reportSome(found, "more tasks keep data in anonymous volumes", "their next tasks start without it")
 }
 
-func anonymousData(svc *api.Service, v anonymous.Anonymous) finding {
+func anonymousData(svc *api.Service, v anonymous.Volume) finding {
 	about := ofService(svc)
 	about.object = fmt.Sprintf("%s/%s/%d%s", svc.GetId(), v.Node.GetId(), v.Task.GetSlot(), v.Target)
 	about.nodeID = v.Node.GetId()
@@ -54,7 +54,7 @@ func anonymousData(svc *api.Service, v anonymous.Anonymous) finding {
 }
 
 // howToKeepAnonymous returns the steps that give v a lasting place. A project's deploy carries the data over.
-func howToKeepAnonymous(svc *api.Service, v anonymous.Anonymous) string {
+func howToKeepAnonymous(svc *api.Service, v anonymous.Volume) string {
 	spec, stack := svc.GetSpec(), claims.StackOf(svc)
 	if !state.IsProject(spec) {
 		steps := v.HowToCopy(v.Expand(anonymous.SuggestedSource(spec, v.Target))) + "; then " + anonymous.HowToMount(spec, v.Target)

@@ -38,7 +38,7 @@ func (h *check) checkCopies() {
 				kind: problem.StaleCopy, about: about, minor: h.Now.Sub(since.AsTime()) < copyPatience,
 				what: fmt.Sprintf("%.200s on node %s differs from the copy that stack %s uses", w.Path, state.NodeName(m.Engine), stack),
 				why:  "no reload renews the copy",
-				next: fmt.Sprintf("to apply the file, run '%s' in %.200s on that node", copiedfiles.Command(stack, files), files.Folder),
+				next: fmt.Sprintf("to apply the file, run '%s' in %.200s on that node", copiedfiles.RefreshCommand(stack, files), files.Folder),
 			})
 		}
 	}

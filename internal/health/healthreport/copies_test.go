@@ -47,7 +47,7 @@ func (w *world) copyDiffersFor(d time.Duration) {
 	report := &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "data"}}}
 	for _, at := range []time.Time{now().Add(-d), now()} {
 		report.StaleCopies = copiedfiles.Checks(w.Store.Read(), "a", report)
-		copiedfiles.Date(report, at)
+		copiedfiles.DateDifferences(report, at)
 		w.Do(w.t, func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, report) })
 	}
 }

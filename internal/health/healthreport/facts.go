@@ -41,7 +41,7 @@ type Facts struct {
 	// EngineDisks describes the disks of the paired engines.
 	EngineDisks []*skep.EngineDisk
 	// Absences holds, by node ID, when nodes have recently been down.
-	Absences map[string]problem.History
+	Absences map[string]problem.FlapHistory
 	// Refused lists the nodes that recently asked for a session without being members.
 	Refused []RefusedNode
 	// RefusedLogins lists the registry logins that do not work.

@@ -27,7 +27,7 @@ func (h *check) checkFlapping() {
 			kind: problem.NodeFlapping, about: h.ofNode(id), worse: h.find(down).GetSeverity() == skep.Problem_CRITICAL,
 			what: fmt.Sprintf("node %s keeps going down", state.NodeName(m.Engine)),
 			why: fmt.Sprintf("its heartbeats have stopped %d times; this ends once it has stayed up for %s",
-				absences.Count, durationText(problem.Calm)),
+				absences.Count, durationText(problem.CalmPeriod)),
 		}
 		if len(h.machines) > 1 {
 			f.next = fmt.Sprintf("%s; to keep tasks off it meanwhile, run 'swarmctl node drain %s'", f.kind.Remedy(f.about.name), f.about.name)

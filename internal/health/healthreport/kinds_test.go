@@ -189,7 +189,7 @@ var courses = map[problem.Kind]course{
 		end: script("node a state=ready"),
 	},
 	problem.NodeFlapping: {
-		start: step{func(w *world) { w.Absences = map[string]problem.History{"a": {Since: w.Cluster.Now(), Count: 3}} },
+		start: step{func(w *world) { w.Absences = map[string]problem.FlapHistory{"a": {Since: w.Cluster.Now(), Count: 3}} },
 			"node a keeps going down", "stopped 3 times", "'swarmctl node drain a'"},
 		worsen: step{script("node a state=down; service web constraint=node.hostname==a"),
 			"node a keeps going down", "stopped 3 times", "'swarmctl node drain a'"},

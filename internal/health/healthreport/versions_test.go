@@ -42,7 +42,7 @@ func TestAdviceForOneMachine(t *testing.T) {
 	w := newWorld(t)
 	w.managers(1)
 	w.run("remove node a; remove node b; remove node m2; remove node m3")
-	w.Absences = map[string]problem.History{"m1": {Since: w.Cluster.Now(), Count: 3}}
+	w.Absences = map[string]problem.FlapHistory{"m1": {Since: w.Cluster.Now(), Count: 3}}
 	for id, want := range map[string]string{
 		problem.OneManager.ID(""):     ": run three managers: add a machine with 'swarmctl node add --manager ssh://USER@HOST'",
 		problem.NodeFlapping.ID("m1"): ": check its power, memory and network",

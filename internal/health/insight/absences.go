@@ -14,7 +14,7 @@ import (
 // while the nodes stay up. The zero value is ready for use.
 type absences struct {
 	// byNode is never modified. It omits the nodes that are up and calm.
-	byNode atomic.Pointer[map[string]problem.History]
+	byNode atomic.Pointer[map[string]problem.FlapHistory]
 }
 
 // isAbsent leaves out drained nodes, which are restarted on purpose. n may be nil.
@@ -22,7 +22,7 @@ func isAbsent(n *api.Node) bool {
 	return n.GetStatus().GetState() == api.NodeStatus_DOWN && n.GetSpec().GetAvailability() != api.NodeSpec_DRAIN
 }
 
-func (a *absences) histories() map[string]problem.History {
+func (a *absences) histories() map[string]problem.FlapHistory {
 	if byNode := a.byNode.Load(); byNode != nil {
 		return *byNode
 	}
@@ -49,7 +49,7 @@ func (a *absences) follow(ctx context.Context, s *store.Store, now func() time.T
 }
 
 func (a *absences) observe(s *store.Snapshot, now time.Time) {
-	before, byNode := a.histories(), map[string]problem.History{}
+	before, byNode := a.histories(), map[string]problem.FlapHistory{}
 	for n := range s.Nodes.All() {
 		h := before[n.GetId()]
 		if h.Observe(isAbsent(n), now); h.Present || !h.IsCalm(now) {

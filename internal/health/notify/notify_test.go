@@ -189,7 +189,7 @@ func TestOnlyLastingChangesAreSent(t *testing.T) {
 		f.add("ops", "/ok", skep.Receiver_JSON, nil)
 		for range 5 {
 			f.report(45*time.Second, warning("a", "brief"))
-			f.report(problem.Calm + roundInterval)
+			f.report(problem.CalmPeriod + roundInterval)
 		}
 		f.report(time.Hour, &skep.Problem{Id: "note", Severity: skep.Problem_NOTE},
 			&skep.Problem{Id: "effect", Severity: skep.Problem_WARNING, CausedBy: "node-drained/n"})

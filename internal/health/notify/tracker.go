@@ -38,7 +38,7 @@ type tracker struct {
 // history is the recent past of one problem.
 type history struct {
 	// listed includes the times in which the problem was a note, a consequence or hidden by another one.
-	listed, warning, critical problem.History
+	listed, warning, critical problem.FlapHistory
 }
 
 // instant is the time of a round. now is monotonic, and wall is for messages and stored times.
@@ -52,10 +52,10 @@ func newTracker(stored *skep.StoredReceiver, now time.Time) tracker {
 		progress: cmp.Or(proto.CloneOf(stored.Progress), &skep.ReceiverProgress{}),
 	}
 	for _, p := range t.progress.Open {
-		h := &history{listed: problem.History{Since: now}, critical: problem.History{Since: now}}
+		h := &history{listed: problem.FlapHistory{Since: now}, critical: problem.FlapHistory{Since: now}}
 		// Only the previous leader saw it flap, so its absence from a report means nothing yet.
 		if t.progress.Notices[p.Id].GetFlapping() || p.Id == problem.NodeFlapping.ID(p.NodeId) {
-			h.warning = problem.History{Since: now, Count: problem.Times}
+			h.warning = problem.FlapHistory{Since: now, Count: problem.FlapCount}
 		}
 		t.histories[p.Id] = h
 	}
@@ -161,12 +161,12 @@ func (t *tracker) end(r report, told *skep.Problem, at instant) bool {
 }
 
 // hasBegun reports whether a message may say now that a condition is present.
-func (t *tracker) hasBegun(id string, h problem.History, at instant) bool {
+func (t *tracker) hasBegun(id string, h problem.FlapHistory, at instant) bool {
 	return h.Present && (h.Flaps(at.now) && t.hasRoom() || t.hasSettled(id, h, at))
 }
 
 // hasSettled reports whether a message may tell of a condition's last change now. It updates nextDue.
-func (t *tracker) hasSettled(id string, h problem.History, at instant) bool {
+func (t *tracker) hasSettled(id string, h problem.FlapHistory, at instant) bool {
 	due := h.Since.Add(problem.Settling(id))
 	if !due.After(at.now) {
 		return t.hasRoom()

@@ -38,7 +38,7 @@ func TestReceiverHearsWhenAProblemGetsWorse(t *testing.T) {
 		f.report(5*time.Minute, lacking) // the receiver still believes the worst
 		f.report(time.Hour, down)
 		f.expect()
-		f.report(problem.Calm+time.Minute, lacking)
+		f.report(problem.CalmPeriod+time.Minute, lacking)
 		f.report(2*time.Minute, down)
 		f.report(2 * time.Minute)
 		f.expect("WORSENED web", "ENDED web")
@@ -95,14 +95,14 @@ func TestProblemThatComesAndGoesIsReportedOnce(t *testing.T) {
 				f.report(off)
 			}
 		}
-		cycle(problem.Times, 45*time.Second, 40*time.Second)
+		cycle(problem.FlapCount, 45*time.Second, 40*time.Second)
 		f.expect("STARTED a")
 		cycle(3, 30*time.Second, 5*time.Minute)
 		f.changeLeader()
 		f.report(2 * time.Minute)
 		cycle(3, 3*time.Minute, 5*time.Minute)
 		f.expect()
-		f.report(problem.Calm)
+		f.report(problem.CalmPeriod)
 		f.expect("ENDED a")
 
 		cycle(20, 2*time.Minute, 2*time.Minute)

@@ -3,14 +3,14 @@ package problem
 import "time"
 
 const (
-	// Times is how often a condition must begin to count as flapping.
-	Times = 3
-	// Calm is how long a condition must stay as it is, present or not, for its earlier changes to be forgotten.
-	Calm = 10 * time.Minute
+	// FlapCount is how often a condition must begin to count as flapping.
+	FlapCount = 3
+	// CalmPeriod is how long a condition must stay as it is, present or not, for its earlier changes to be forgotten.
+	CalmPeriod = 10 * time.Minute
 )
 
-// History is the recent past of one condition. The zero value has always been absent.
-type History struct {
+// FlapHistory is the recent past of one condition. The zero value has always been absent.
+type FlapHistory struct {
 	Present bool
 	// Since is when Present last changed.
 	Since time.Time
@@ -19,7 +19,7 @@ type History struct {
 }
 
 // Observe records whether the condition is present now.
-func (h *History) Observe(present bool, now time.Time) {
+func (h *FlapHistory) Observe(present bool, now time.Time) {
 	if present == h.Present {
 		return
 	}
@@ -31,8 +31,8 @@ func (h *History) Observe(present bool, now time.Time) {
 	}
 }
 
-// IsCalm reports whether the condition has not changed for [Calm].
-func (h History) IsCalm(now time.Time) bool { return now.Sub(h.Since) >= Calm }
+// IsCalm reports whether the condition has not changed for [CalmPeriod].
+func (h FlapHistory) IsCalm(now time.Time) bool { return now.Sub(h.Since) >= CalmPeriod }
 
 // Flaps reports whether the condition comes and goes.
-func (h History) Flaps(now time.Time) bool { return h.Count >= Times && !h.IsCalm(now) }
+func (h FlapHistory) Flaps(now time.Time) bool { return h.Count >= FlapCount && !h.IsCalm(now) }

@@ -16,8 +16,8 @@ import (
 // An image is the user's input, and each of its paths can become a mount.
 const maxPaths, maxPathBytes = 64, 1000
 
-// Paths returns the sorted paths that can be the target of a mount.
-func Paths(declared []string) []string {
+// MountTargets returns the sorted paths that can be the target of a mount.
+func MountTargets(declared []string) []string {
 	var paths []string
 	for _, p := range declared {
 		p = path.Clean(p)
@@ -49,7 +49,7 @@ func (c Config) servesNothing() bool {
 // Volumes describes an image by its configuration.
 func Volumes(config Config) *skep.ImageVolumes {
 	return &skep.ImageVolumes{
-		Paths:              Paths(slices.Collect(maps.Keys(config.Volumes))),
+		Paths:              MountTargets(slices.Collect(maps.Keys(config.Volumes))),
 		LacksStartInterval: config.Healthcheck.StartInterval == 0,
 		ServesNothing:      config.servesNothing(),
 	}

@@ -24,7 +24,7 @@ import (
 // Follower passes an engine's events on. All fields are required.
 type Follower struct {
 	Engine   *localengine.Engine
-	Listings *localengine.Cache
+	Listings *localengine.ListingCache
 	Kills    *taskcontainer.MemoryKills
 	Disk     *diskspacenode.Disk
 	Tags     *keepertags.Tagger

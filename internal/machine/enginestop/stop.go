@@ -100,7 +100,7 @@ func (s *stopper) run(ctx context.Context) error {
 func (s *stopper) hide(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, hideTimeout)
 	defer cancel()
-	if err := keptfilesnode.Hide(ctx, s.docker); err != nil {
+	if err := keptfilesnode.HideContainers(ctx, s.docker); err != nil {
 		s.log.WarnContext(ctx, "Docker may delete the files and logs of some containers", slog.Any("error", err))
 	}
 }

@@ -159,7 +159,7 @@ func (c candidate) mayAwaitFirstCheck(w state.Wait, r reading) bool {
 	if w.For == state.ForCheck && c.engineWaitsTooLong() {
 		return !r.checkFailed // a short limit can pass before the container has started
 	}
-	if engine, _ := c.s.Nodes.Get(c.task.GetNodeId()); olderengine.Major(engine) >= olderengine.StartInterval {
+	if engine, _ := c.s.Nodes.Get(c.task.GetNodeId()); olderengine.MajorVersion(engine) >= olderengine.StartInterval {
 		return false // it checks a starting task every few seconds
 	}
 	interval := c.task.GetSpec().GetContainer().GetHealthcheck().GetInterval().AsDuration()

@@ -25,8 +25,8 @@ const maxFirstInterval = state.DefaultCheckInterval
 // start period instead. The period ends with the first check that passes.
 const longPeriod = 7 * 24 * time.Hour
 
-// Apply returns t as its node gets it. It does not modify t.
-func Apply(s *store.Snapshot, t *api.Task) *api.Task {
+// WithStartCheck returns t as its node gets it. It does not modify t.
+func WithStartCheck(s *store.Snapshot, t *api.Task) *api.Task {
 	t = withRetries(t)
 	if t.GetSpec().GetContainer().GetHealthcheck() == nil || !state.InProject(t) {
 		return t
@@ -65,7 +65,7 @@ func needsInterval(s *store.Snapshot, t *api.Task) bool {
 	if container.GetHealthcheck().GetStartInterval().AsDuration() > 0 {
 		return false
 	}
-	if node, _ := s.Nodes.Get(t.GetNodeId()); olderengine.Major(node) < olderengine.StartInterval {
+	if node, _ := s.Nodes.Get(t.GetNodeId()); olderengine.MajorVersion(node) < olderengine.StartInterval {
 		return false
 	}
 	revisions := revision.List(s, t.GetServiceAnnotations().GetLabels()[model.StackLabel])

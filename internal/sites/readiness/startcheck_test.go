@@ -56,7 +56,7 @@ func TestStartInterval(t *testing.T) {
 		}
 		c.change(task)
 		stored := proto.CloneOf(task)
-		if got := Apply(s.Read(), task).Spec.GetContainer().Healthcheck.StartInterval.AsDuration(); got != c.want {
+		if got := WithStartCheck(s.Read(), task).Spec.GetContainer().Healthcheck.StartInterval.AsDuration(); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 		if !proto.Equal(task, stored) {
@@ -70,7 +70,7 @@ func TestOnlyTheDefaultStartPeriodIsProlonged(t *testing.T) {
 	for written, want := range map[time.Duration]time.Duration{state.DefaultStartPeriod: longPeriod, time.Minute: time.Minute} {
 		task := &api.Task{Spec: specOf("app", 0), ServiceAnnotations: &api.Annotations{Labels: map[string]string{state.ComposeLabel: "true"}}}
 		task.Spec.GetContainer().Healthcheck.StartPeriod = durationpb.New(written)
-		sent := Apply(store.NewLocal(store.Config{}).Read(), task)
+		sent := WithStartCheck(store.NewLocal(store.Config{}).Read(), task)
 		if got := sent.Spec.GetContainer().Healthcheck.StartPeriod.AsDuration(); got != want {
 			t.Errorf("%s: got %s, want %s", written, got, want)
 		}

@@ -45,8 +45,8 @@ type followed struct {
 	unplaced map[string]string
 }
 
-// New forks a state. The caller must close the result.
-func New(from *store.Snapshot, now time.Time) *Run {
+// NewRun forks a state. The caller must close the result.
+func NewRun(from *store.Snapshot, now time.Time) *Run {
 	leader := NewLeader(from, now)
 	s := &Run{Before: from, leader: leader, Store: leader.Store, followed: map[string]*followed{}}
 	stop := s.Store.Observe(s)

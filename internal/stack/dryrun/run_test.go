@@ -12,7 +12,7 @@ import (
 func TestOnlyFollowedServicesRunAndOnlyInTheFork(t *testing.T) {
 	t.Parallel()
 	f := stacktest.New(t, 1)
-	run := dryrun.New(f.Store.Read(), f.Now())
+	run := dryrun.NewRun(f.Store.Read(), f.Now())
 	defer run.Close()
 	create := func(name string) string {
 		created, err := f.Control(run.Store).CreateService(t.Context(), &api.CreateServiceRequest{Spec: stacktest.ContainerService(name, "web", 1)})

@@ -90,7 +90,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		}
 		if facts.Image != nil {
 			withFiles := seededFolders(answers, doubtQueryOf(s, service))
-			facts.Image.WithFiles = imageconfig.Paths(append(facts.Image.WithFiles, withFiles...))
+			facts.Image.WithFiles = imageconfig.MountTargets(append(facts.Image.WithFiles, withFiles...))
 		}
 		slots <- struct{}{}
 		readers.Go(func() {
@@ -177,7 +177,7 @@ func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
 	}
 	query := &skep.ImageQuery{Service: spec.GetAnnotations().GetName(), Image: c.Image}
 	for _, m := range c.Mounts {
-		if !anonymous.IsAnonymous(m) {
+		if !anonymous.IsMount(m) {
 			query.Mounted = append(query.Mounted, path.Clean(m.GetTarget()))
 		}
 	}
@@ -223,7 +223,7 @@ func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
 		image := a.GetImages()[service.GetSpec().GetAnnotations().GetName()]
 		sameImage := hasDigest || model.MeetsConstraints(a.node, task.GetPlacement())
 		if facts.Image == nil && image != nil && sameImage {
-			facts.Image = &skep.ImageVolumes{Paths: imageconfig.Paths(image.Paths), WithFiles: imageconfig.Paths(image.WithFiles)}
+			facts.Image = &skep.ImageVolumes{Paths: imageconfig.MountTargets(image.Paths), WithFiles: imageconfig.MountTargets(image.WithFiles)}
 			facts.Image.LacksStartInterval = image.LacksStartInterval
 			facts.Image.ServesNothing = image.ServesNothing
 		}

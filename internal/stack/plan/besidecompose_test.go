@@ -144,7 +144,7 @@ func TestStoppedServiceDoesNotStartAfterComposeHasRunAnotherImage(t *testing.T) 
 		stopped, _ := f.Store.Read().Services.Named("app_db")
 		stoppedAt := stopped.Meta.UpdatedAt.AsTime()
 		if c.isWritten {
-			later := dryrun.New(f.Store.Read(), stoppedAt.Add(2*c.after))
+			later := dryrun.NewRun(f.Store.Read(), stoppedAt.Add(2*c.after))
 			t.Cleanup(later.Close)
 			labelled := proto.CloneOf(stopped)
 			labelled.Spec.Annotations.Labels["note"] = "paused"
@@ -172,7 +172,7 @@ func TestStoppedServiceDoesNotStartAfterComposeHasRunAnotherImage(t *testing.T) 
 // setStopped stops or starts a service as swarmctl does.
 func setStopped(t *testing.T, f stacktest.Fixture, name string, stopped bool) {
 	t.Helper()
-	sim := dryrun.New(f.Store.Read(), f.Now())
+	sim := dryrun.NewRun(f.Store.Read(), f.Now())
 	defer sim.Close()
 	old, _ := f.Store.Read().Services.Named(name)
 	svc := model.Shallow(old)

@@ -159,7 +159,7 @@ func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 		return found
 	}
 	for _, t := range s.replacedTasks(old) {
-		volumes, _ := anonymous.AnonymousOf(s.Before, s.index(), t)
+		volumes, _ := anonymous.VolumesOf(s.Before, s.index(), t)
 		for _, v := range volumes {
 			ending := endingVolume{name: v.Source, target: v.Target, node: v.Node, slot: t.Slot, hasWrites: !v.Unwritten, task: t}
 			if v.Directory != "" && !slices.ContainsFunc(found, ending.isSame) { // without a directory, see unmeasuredText
@@ -173,7 +173,7 @@ func (s *simulation) endingVolumes(written *api.Service) []endingVolume {
 // obstacleTo returns why svc cannot get the files of v, or noObstacle. others are the carries decided so far.
 func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry) carryObstacle {
 	m := anonymous.MountAt(svc.Spec.Task, v.target)
-	if m == nil || anonymous.IsAnonymous(m) {
+	if m == nil || anonymous.IsMount(m) {
 		return staysAnonymous
 	}
 	to, options := anonymous.SourceInSlot(m, v.slot), m.GetVolumeOptions()

@@ -29,7 +29,7 @@ type simulation struct {
 }
 
 func newSimulation(from *store.Snapshot, now time.Time) *simulation {
-	return &simulation{Run: dryrun.New(from, now)}
+	return &simulation{Run: dryrun.NewRun(from, now)}
 }
 
 // index returns the claims and reports from before the simulation.

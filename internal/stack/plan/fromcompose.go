@@ -43,7 +43,7 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		}
 		for n := range s.Before.Nodes.All() {
 			for _, f := range s.index().Inventory(n.GetId()).GetReport().GetComposeFolders() {
-				if anonymous.IsAnonymousDirectory(f.Path) {
+				if anonymous.IsVolumeDirectory(f.Path) {
 					continue
 				}
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
@@ -67,7 +67,7 @@ func (s *simulation) composeVolumes(written *api.Service) (found []endingVolume)
 		replicas := map[string]uint64{} // by target
 		for _, f := range slices.Concat(report.GetComposeFolders(), report.GetSmallComposeVolumes()) {
 			isOwn := claims.ComesFrom(written, f.Project) && claims.HasKey(written, f.Service)
-			if !isOwn || !anonymous.IsAnonymousDirectory(f.Path) {
+			if !isOwn || !anonymous.IsVolumeDirectory(f.Path) {
 				continue
 			}
 			isDisposable := claims.Temporary(f.Target) || imagevolume.IsCache(f.Target)

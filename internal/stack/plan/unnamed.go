@@ -47,13 +47,13 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 	}
 	var losses []loss
 	for _, t := range d.sim.replacedTasks(old) {
-		volumes, complete := anonymous.AnonymousOf(d.sim.Before, d.sim.index(), t)
+		volumes, complete := anonymous.VolumesOf(d.sim.Before, d.sim.index(), t)
 		for _, m := range lookup.MountsOf(written.GetSpec().GetTask()) {
 			if m.Source == "" || imagevolume.IsDisposable(m.Source) {
 				continue
 			}
 			name := store.NameOf(old) + ":" + path.Clean(m.Target)
-			i := slices.IndexFunc(volumes, func(v anonymous.Anonymous) bool { return v.Target == path.Clean(m.Target) })
+			i := slices.IndexFunc(volumes, func(v anonymous.Volume) bool { return v.Target == path.Clean(m.Target) })
 			isNewImageVolume := imagevolume.Is(store.NameOf(old), m) && anonymous.MountAt(t.Spec, m.Target).GetSource() == ""
 			if i >= 0 && volumes[i].IsBuilt() {
 				continue // see lostProvisionalData
@@ -75,7 +75,7 @@ func (d *dryDeployment) lostAnonymousData(old, written *api.Service) []loss {
 }
 
 // lossOfUncarried returns a loss if a project's task has written to v, and the files cannot be carried.
-func (d *dryDeployment) lossOfUncarried(written *api.Service, v anonymous.Anonymous) []loss {
+func (d *dryDeployment) lossOfUncarried(written *api.Service, v anonymous.Volume) []loss {
 	for _, left := range d.uncarried[store.NameOf(written)] {
 		if left.name == v.Source && left.node.GetId() == v.Node.GetId() && left.hasWrites {
 			text := fmt.Sprintf("%s would start without the data in its anonymous volume at %.200s, because %s",
@@ -88,17 +88,17 @@ func (d *dryDeployment) lossOfUncarried(written *api.Service, v anonymous.Anonym
 
 // seemsCopied reports whether the user seems to have followed the advice to pause the container and copy v to the source
 // of m. It checks no files: only that the container is paused and, if m is a volume, that the volume exists on the node.
-func (s *simulation) seemsCopied(v anonymous.Anonymous, m *api.Mount) bool {
+func (s *simulation) seemsCopied(v anonymous.Volume, m *api.Mount) bool {
 	exists := m.Type != api.Mount_VOLUME || s.nodeHasVolume(v, m)
 	return exists && v.Container.State == skep.TaskContainer_PAUSED
 }
 
 // nodeHasVolume reports whether the node of v has the volume that m would give its task.
-func (s *simulation) nodeHasVolume(v anonymous.Anonymous, m *api.Mount) bool {
+func (s *simulation) nodeHasVolume(v anonymous.Volume, m *api.Mount) bool {
 	return s.index().Volume(v.Node.GetId(), v.Expand(m.Source)) != nil
 }
 
-func (s *simulation) anonymousText(old *api.Service, v anonymous.Anonymous, m *api.Mount) string {
+func (s *simulation) anonymousText(old *api.Service, v anonymous.Volume, m *api.Mount) string {
 	source := v.Expand(m.Source)
 	step := v.HowToCopy(source)
 	isElsewhere := m.Type != api.Mount_BIND && (m.Type != api.Mount_VOLUME || m.GetVolumeOptions().GetDriverConfig() != nil)
@@ -124,11 +124,11 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 	}
 	var warnings []string
 	for _, t := range s.replacedTasks(old) {
-		volumes, _ := anonymous.AnonymousOf(s.Before, s.index(), t)
+		volumes, _ := anonymous.VolumesOf(s.Before, s.index(), t)
 		for _, v := range volumes {
 			m := anonymous.MountAt(written.GetSpec().GetTask(), v.Target)
 			getsNewBuild := imagevolume.IsBuilt(m.GetSource()) && !anonymous.SameImage(t.Spec, written.Spec.Task)
-			getsOtherVolume := m == nil || anonymous.IsAnonymous(m) || getsNewBuild
+			getsOtherVolume := m == nil || anonymous.IsMount(m) || getsNewBuild
 			if v.HasData && !v.IsBuilt() && getsOtherVolume {
 				warnings = append(warnings, fmt.Sprintf("its new tasks start without what the old ones wrote to the anonymous volume "+
 					"at %.200s; until then, 'swarmctl cluster health' says how to keep it", v.Target))
@@ -200,7 +200,7 @@ func (s *simulation) isInBackupPlan(c *skep.VolumeClaim) bool {
 func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.MountFacts) []string {
 	var warnings []string
 	for _, target := range facts.GetImage().GetPaths() {
-		if m := anonymous.MountAt(svc.GetSpec().GetTask(), target); svc == nil || m != nil && !anonymous.IsAnonymous(m) {
+		if m := anonymous.MountAt(svc.GetSpec().GetTask(), target); svc == nil || m != nil && !anonymous.IsMount(m) {
 			continue
 		}
 		for _, c := range claims.List(s.Before) {
@@ -238,5 +238,5 @@ func (s *simulation) renamedServiceWarnings(svc *api.Service, declared map[strin
 // mayHaveUnnamedData reports whether the tasks of a service can have an anonymous volume.
 func mayHaveUnnamedData(service *skep.StackService) bool {
 	return len(service.GetMountFacts().GetImage().GetPaths()) > 0 ||
-		slices.ContainsFunc(lookup.MountsOf(service.GetSpec().GetTask()), anonymous.IsAnonymous)
+		slices.ContainsFunc(lookup.MountsOf(service.GetSpec().GetTask()), anonymous.IsMount)
 }

@@ -112,7 +112,7 @@ func (f Fixture) MustPlan(parts ...*skep.StackPart) *skep.StackPlan {
 // MustApply also runs the new tasks, or completes them if they belong to a job.
 func (f Fixture) MustApply(parts ...*skep.StackPart) *skep.ApplyStackResponse {
 	f.tb.Helper()
-	sim := dryrun.New(f.Store.Read(), time.Now())
+	sim := dryrun.NewRun(f.Store.Read(), time.Now())
 	defer sim.Close()
 	response, err := f.NewDeployment(f.Request(parts), sim.Store).Apply(f.tb.Context())
 	for _, s := range response.GetServices() {

@@ -65,7 +65,7 @@ func (c *Carrier) removeUnused(ctx context.Context, name string) {
 }
 
 func (c *Carrier) carry(ctx context.Context, carry *skep.VolumeCarry) error {
-	if !anonymous.IsAnonymousName(carry.From) && !imagevolume.IsProvisional(carry.From) {
+	if !anonymous.IsVolumeName(carry.From) && !imagevolume.IsProvisional(carry.From) {
 		return fmt.Errorf("volume %.200s is not anonymous", carry.From)
 	}
 	engine := c.Engine.Docker(ctx)

@@ -25,11 +25,11 @@ const (
 // Searcher finds the anonymous volumes in which containers keep data. The zero value is ready for use.
 type Searcher struct {
 	mu       sync.Mutex
-	searched map[string]Result // by the volume's name
+	searched map[string]SearchResult // by the volume's name
 }
 
-// Result is what is known about one volume.
-type Result struct {
+// SearchResult is what is known about one volume.
+type SearchResult struct {
 	// HasData is set once a substantial amount was written.
 	HasData bool
 	// Written is set once anything was written, or if a search could not rule that out.
@@ -50,7 +50,7 @@ func (a *Searcher) Describe(tasks []*skep.TaskContainer, running []container.Sum
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before, now := a.searched, time.Now()
-	a.searched = map[string]Result{}
+	a.searched = map[string]SearchResult{}
 	for _, task := range tasks {
 		for _, m := range task.Mounts {
 			if !m.Anonymous && !imagevolume.IsBuilt(m.Source) && !imagevolume.IsPerNode(m.Source) {
@@ -72,7 +72,7 @@ func (a *Searcher) Describe(tasks []*skep.TaskContainer, running []container.Sum
 			}
 			s := before[m.Source]
 			if !os.SameFile(s.dir, files) { // a deploy has carried the files over
-				s = Result{}
+				s = SearchResult{}
 			}
 			if !s.HasData && !now.Before(s.next) {
 				wasWritten := s.Written // a report must not change with every temporary file
@@ -87,12 +87,12 @@ func (a *Searcher) Describe(tasks []*skep.TaskContainer, running []container.Sum
 
 // SearchAll returns what was written to each of the volumes' directories that exists. Compose passes a volume on to
 // the next container, so what counts is the age of the volume.
-func (a *Searcher) SearchAll(dirs []string) map[string]Result {
+func (a *Searcher) SearchAll(dirs []string) map[string]SearchResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before, now := a.searched, time.Now()
-	a.searched = map[string]Result{}
-	found := map[string]Result{}
+	a.searched = map[string]SearchResult{}
+	found := map[string]SearchResult{}
 	for _, dir := range dirs {
 		volume, err := os.Stat(filepath.Dir(dir)) // the engine modifies it only when it creates the volume
 		if err != nil {
@@ -119,7 +119,7 @@ func MayBeWritten(dir string, deadline time.Time) bool {
 
 // searchVolume adds up the files that were modified since a container or its volume was created. Those that the engine has copied
 // from the image are older. The deadline applies only to a large volume.
-func searchVolume(dir string, created, deadline time.Time) Result {
+func searchVolume(dir string, created, deadline time.Time) SearchResult {
 	var entries int
 	var written int64
 	var cutShort bool
@@ -136,7 +136,7 @@ func searchVolume(dir string, created, deadline time.Time) Result {
 		}
 		return nil
 	})
-	s := Result{HasData: written >= anonymous.SubstantialBytes, Written: written > 0 || cutShort}
+	s := SearchResult{HasData: written >= anonymous.SubstantialBytes, Written: written > 0 || cutShort}
 	if entries > smallVolume {
 		s.next = time.Now().Add(largeInterval)
 	}

@@ -81,7 +81,7 @@ func mountedAnonymousVolumes(containers []container.Summary, mountpoints map[str
 		}
 		for _, m := range c.Mounts {
 			m.Source = mountpoints[m.Name] // a list of containers may lack it
-			if !anonymous.IsAnonymousDirectory(m.Source) || claims.Temporary(m.Destination) {
+			if !anonymous.IsVolumeDirectory(m.Source) || claims.Temporary(m.Destination) {
 				continue
 			}
 			f := folderOf(c, m)
@@ -93,7 +93,7 @@ func mountedAnonymousVolumes(containers []container.Summary, mountpoints map[str
 
 // isReplacedVolume reports whether f, which no container mounts, is an anonymous volume that its service has given up.
 func isReplacedVolume(f Folder, containers []container.Summary) bool {
-	return anonymous.IsAnonymousDirectory(f.Path) && slices.ContainsFunc(containers, func(c container.Summary) bool {
+	return anonymous.IsVolumeDirectory(f.Path) && slices.ContainsFunc(containers, func(c container.Summary) bool {
 		project, service := c.Labels[localengine.ComposeProjectLabel], c.Labels[localengine.ComposeServiceLabel]
 		return localengine.IsComposeService(c) && project == f.Project && service == f.Service
 	})

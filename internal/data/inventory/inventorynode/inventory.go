@@ -32,7 +32,7 @@ import (
 // Reporter takes the inventory of an engine. All exported fields are required.
 type Reporter struct {
 	Engine   *localengine.Engine
-	Listings *localengine.Cache
+	Listings *localengine.ListingCache
 	Kills    *taskcontainer.MemoryKills
 	Folders  *hostfolders.Tracker
 	Compose  *composehistory.Recorder
@@ -64,7 +64,7 @@ func (r *Reporter) TakeInventory(ctx context.Context, request *skep.NodeTakeInve
 	for _, v := range l.Volumes {
 		mountpoints[v.Name] = v.Mountpoint
 		stamped := func(s *skep.VolumeStamp) bool { return s.Volume == v.Name }
-		if !anonymous.IsAnonymousName(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
+		if !anonymous.IsVolumeName(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
 			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: model.IsDefinedVolume(v.Driver, v.Options)}
 			byName[v.Name].Project = fmt.Sprintf("%.200s", cmp.Or(v.Labels[model.StackLabel], v.Labels[localengine.ComposeProjectLabel]))
 			if v.Driver == "local" && len(v.Options) > 0 { // an engine may not know the options of a plugin's volume

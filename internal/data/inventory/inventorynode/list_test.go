@@ -71,7 +71,7 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 	folders := &hostfolders.Tracker{Log: log}
 	images := &imagehistory.Recorder{Engine: engine, Folders: folders, Log: log, EditUses: func(func(*imagehistory.Uses) bool) error { return nil }}
 	reporter := &Reporter{
-		Engine: engine, Listings: new(localengine.Cache), Kills: new(taskcontainer.MemoryKills), Folders: folders, Compose: compose, Images: images,
+		Engine: engine, Listings: new(localengine.ListingCache), Kills: new(taskcontainer.MemoryKills), Folders: folders, Compose: compose, Images: images,
 		PausedByBackup: func() []string { return nil }, Log: log,
 	}
 	follower := &engineevents.Follower{

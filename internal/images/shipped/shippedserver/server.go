@@ -141,7 +141,7 @@ func (s *Server) find(ctx context.Context, stack string, variants []shipped.Vari
 // FindImage implements skep.ImagesServer. A name that ends in @DIGEST selects one image, which may then have
 // further platforms.
 func (s *Server) FindImage(ctx context.Context, r *skep.FindImageRequest) (*skep.FindImageResponse, error) {
-	variants, err := shipped.Parse(r.GetConfigs())
+	variants, err := shipped.ParseVariants(r.GetConfigs())
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +233,7 @@ func quota(s *store.Snapshot) uint64 {
 func (s *Server) CommitImage(ctx context.Context, r *skep.CommitImageRequest) (*skep.CommitImageResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	variants, err := shipped.Parse(r.GetConfigs())
+	variants, err := shipped.ParseVariants(r.GetConfigs())
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ const lowPercent, recoveredPercent = 90, 85
 type Disk struct {
 	Engine *localengine.Engine
 	// Listings spares an idle engine the requests of a measurement.
-	Listings *localengine.Cache
+	Listings *localengine.ListingCache
 	// EditImages calls edit with the stored record, which is not nil, and saves it if edit returns true.
 	EditImages func(edit func(TaskImages) bool) error
 	Log        *slog.Logger

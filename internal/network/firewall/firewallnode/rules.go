@@ -30,8 +30,8 @@ var forwardRule = regexp.MustCompile(`(?m)^-A FORWARD .*-j DOCKER(-FORWARD)?$`)
 // bridgesTable has the rules of an engine with the nftables backend.
 const bridgesTable = "docker-bridges"
 
-// Reader reads the firewall rules of an engine, and changes none. It implements Engine. Calls must not overlap.
-type Reader struct {
+// RuleReader reads the firewall rules of an engine, and changes none. It implements Engine. Calls must not overlap.
+type RuleReader struct {
 	Engine *localengine.Engine
 	// heldByEngine says for each port of the mesh that has an IPv6 listener whether that is dockerd. Finding the
 	// owner is expensive.
@@ -39,7 +39,7 @@ type Reader struct {
 }
 
 // Managers returns the addresses of the managers that the engine follows.
-func (r *Reader) Managers(ctx context.Context) ([]string, error) {
+func (r *RuleReader) Managers(ctx context.Context) ([]string, error) {
 	info, err := r.Engine.Info(ctx)
 	var addrs []string
 	for _, peer := range info.Swarm.RemoteManagers {
@@ -49,10 +49,10 @@ func (r *Reader) Managers(ctx context.Context) ([]string, error) {
 }
 
 // Backend returns the firewall backend that the engine had when it last answered.
-func (r *Reader) Backend() skep.HostNetwork_FirewallBackend { return r.Engine.Backend() }
+func (r *RuleReader) Backend() skep.HostNetwork_FirewallBackend { return r.Engine.Backend() }
 
 // InspectRules looks for what keeps traffic from the engine's published ports.
-func (r *Reader) InspectRules(ctx context.Context) (RuleFaults, error) {
+func (r *RuleReader) InspectRules(ctx context.Context) (RuleFaults, error) {
 	ctx, cancel := context.WithTimeout(ctx, localengine.InfoTimeout)
 	defer cancel()
 	info, err := r.Engine.Info(ctx)
@@ -93,7 +93,7 @@ func inspectNftables(ctx context.Context, masquerades bool) (RuleFaults, error) 
 }
 
 // ForwardingOff reports whether net.ipv4.ip_forward is 0. Only an engine with the iptables backend turns that on.
-func (r *Reader) ForwardingOff() bool {
+func (r *RuleReader) ForwardingOff() bool {
 	value, _ := os.ReadFile("/proc/sys/net/ipv4/ip_forward") // an unreadable value proves nothing
 	return strings.TrimSpace(string(value)) == "0"
 }
@@ -126,7 +126,7 @@ func meshPorts(rules string) []uint16 {
 }
 
 // hangingPorts leaves out the ports on which another program serves IPv6.
-func (r *Reader) hangingPorts(mesh []uint16) []uint16 {
+func (r *RuleReader) hangingPorts(mesh []uint16) []uint16 {
 	maps.DeleteFunc(r.heldByEngine, func(port uint16, _ bool) bool { return !slices.Contains(mesh, port) })
 	if len(r.heldByEngine) < len(mesh) {
 		r.findListeners(mesh)
@@ -134,7 +134,7 @@ func (r *Reader) hangingPorts(mesh []uint16) []uint16 {
 	return slices.DeleteFunc(mesh, func(port uint16) bool { return !r.heldByEngine[port] })
 }
 
-func (r *Reader) findListeners(mesh []uint16) {
+func (r *RuleReader) findListeners(mesh []uint16) {
 	const listening = 0x0a
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {

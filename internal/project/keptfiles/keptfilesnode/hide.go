@@ -24,8 +24,8 @@ const (
 // IsHidden reports whether a container has a name under which the engine's agent does not find it.
 func IsHidden(name string) bool { return strings.HasPrefix(strings.TrimPrefix(name, "/"), prefix) }
 
-// Hide renames the containers of all tasks that do not run.
-func Hide(ctx context.Context, docker *client.Client) error {
+// HideContainers renames the containers of all tasks that do not run.
+func HideContainers(ctx context.Context, docker *client.Client) error {
 	if hideOnce(ctx, docker) == nil {
 		return nil
 	}

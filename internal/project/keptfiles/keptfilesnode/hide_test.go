@@ -72,7 +72,7 @@ func TestHideAndReveal(t *testing.T) {
 		}
 	}
 	for range 2 {
-		expect(Hide(t.Context(), local.Docker(t.Context())), "plain skep.hidden.web.1.a skep.hidden.web.1.b web.1.running")
+		expect(HideContainers(t.Context(), local.Docker(t.Context())), "plain skep.hidden.web.1.a skep.hidden.web.1.b web.1.running")
 	}
 	r := NewRevealer(local.Docker)
 	expect(r.Reveal(t.Context(), &skep.NodeRevealContainers{TaskIds: []string{"a"}}), "plain web.1.a web.1.running")

@@ -14,7 +14,7 @@ import (
 	"skep/internal/engine/localengine"
 )
 
-// Revealer undoes [Hide] on one engine.
+// Revealer undoes [HideContainers] on one engine.
 type Revealer struct {
 	docker func(context.Context) *client.Client
 	// revealed has the IDs of the containers that it has renamed. An agent that has just started does not remove one

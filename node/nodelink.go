@@ -96,7 +96,7 @@ func (n *node) runResponder(ctx context.Context) {
 			n.cfg.Log.WarnContext(ctx, "failed to stop the one-off tasks that lost their input", slog.Any("error", err))
 		}
 	}
-	n.tunnels.Run(ctx)
+	n.responder.Run(ctx)
 }
 
 // findHeldTask is like findTask for a one-off task that has not started.

@@ -64,8 +64,8 @@ type Variant struct {
 // PlatformName returns a name such as "linux/arm/v7".
 func PlatformName(p ocispec.Platform) string { return path.Join(p.OS, p.Architecture, p.Variant) }
 
-// Parse validates configs, and returns them in the order of their platforms.
-func Parse(configs [][]byte) ([]Variant, error) {
+// ParseVariants validates configs, and returns them in the order of their platforms.
+func ParseVariants(configs [][]byte) ([]Variant, error) {
 	if len(configs) == 0 || len(configs) > maxPlatforms {
 		return nil, model.Errorf(model.Invalid, "an image must have 1 to %d platforms", maxPlatforms)
 	}
@@ -113,7 +113,7 @@ func Variants(image *skep.ShippedImage) []Variant {
 			configs = append(configs, d.Content)
 		}
 	}
-	variants, _ := Parse(configs) // they were checked before they were stored
+	variants, _ := ParseVariants(configs) // they were checked before they were stored
 	return variants
 }
 

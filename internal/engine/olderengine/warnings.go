@@ -25,8 +25,8 @@ const (
 // The subpath of a volume arrived in a minor version.
 const subpathMajor, subpathMinor = 26, 1
 
-// Major returns the major version of a node's engine, or 0.
-func Major(n *api.Node) int {
+// MajorVersion returns the major version of a node's engine, or 0.
+func MajorVersion(n *api.Node) int {
 	major, _ := versionOf(n)
 	return major
 }
