@@ -74,7 +74,7 @@ func (e *entry) status() *api.TaskStatus {
 
 // newSupervisor returns a supervisor that calls refresh when the node description may have changed.
 func newSupervisor(cfg Config, refresh func()) *supervisor {
-	w := &supervisor{
+	s := &supervisor{
 		executor: cfg.Executor,
 		now:      cfg.Now,
 		log:      cfg.Log,
@@ -82,12 +82,12 @@ func newSupervisor(cfg Config, refresh func()) *supervisor {
 		tasks:    make(map[string]*entry),
 		changed:  make(chan struct{}),
 	}
-	w.journal = newJournal(cfg.Storage, cfg.Log, w.record)
-	w.volumes = csi.New(csi.Config{
-		Drivers: plugin.Dir(cfg.PluginDir), Dir: cfg.VolumesDir, Secret: w.deps.secret, InUse: w.hasVolume,
-		Arrived: w.retryNow, Described: refresh, Spawn: func(f func(context.Context)) { w.spawn(f) }, Log: cfg.Log,
+	s.journal = newJournal(cfg.Storage, cfg.Log, s.record)
+	s.volumes = csi.New(csi.Config{
+		Drivers: plugin.Dir(cfg.PluginDir), Dir: cfg.VolumesDir, Secret: s.deps.secret, InUse: s.hasVolume,
+		Arrived: s.retryNow, Described: refresh, Spawn: func(f func(context.Context)) { s.spawn(f) }, Log: cfg.Log,
 	})
-	return w
+	return s
 }
 
 // resume starts runners for the stored tasks.

@@ -2,7 +2,6 @@ package model
 
 import (
 	"skep/api"
-	"skep/internal/state"
 )
 
 // The tasks of one generation of a project's service pass their container's files on. Any change of the task spec
@@ -13,7 +12,7 @@ const restartStep = 1 << 20
 
 // Restart changes spec so that its tasks are replaced. Those of a project stay in their generation.
 func Restart(spec *api.ServiceSpec) {
-	if state.IsProject(spec) && !Job(spec) {
+	if IsProjectDaemon(spec) {
 		spec.Task.ForceUpdate += restartStep
 		return
 	}

@@ -89,6 +89,9 @@ func Job(spec *api.ServiceSpec) bool {
 	return false
 }
 
+// IsProjectDaemon reports whether a service belongs to a project and is meant to keep running, so it is no job.
+func IsProjectDaemon(spec *api.ServiceSpec) bool { return state.IsProject(spec) && !Job(spec) }
+
 // RunsAgain reports whether updating a job starts a new run. Every update does, except one that
 // changes only max_concurrent, which applies to the current run, or one to a scheduled job.
 func RunsAgain(before, after *api.ServiceSpec) bool {

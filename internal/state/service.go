@@ -52,8 +52,19 @@ func MaxRestartDelay(spec *api.ServiceSpec) time.Duration { return duration(spec
 // Packs reports whether the service uses the binpack strategy.
 func Packs(spec *api.ServiceSpec) bool { return serviceLabel(spec, StrategyLabel) == strategyBinpack }
 
-// IsProject reports whether a service was deployed with --compose.
+// IsProject reports whether a service belongs to a Compose project, which "up" or "stack deploy --compose" has deployed.
+// Such a service gets Compose's behaviour where that differs from the behaviour of a Docker stack. spec may be nil.
 func IsProject(spec *api.ServiceSpec) bool { return serviceLabel(spec, ComposeLabel) == "true" }
+
+// IsProjectSingleton reports whether a service belongs to a project, and is replicated with exactly one replica.
+func IsProjectSingleton(spec *api.ServiceSpec) bool {
+	return IsProject(spec) && spec.GetReplicated().GetReplicas() == 1
+}
+
+// IsProjectContainer reports whether a service belongs to a project, and its tasks are containers.
+func IsProjectContainer(spec *api.ServiceSpec) bool {
+	return IsProject(spec) && spec.GetTask().GetContainer() != nil
+}
 
 // IsOneOff reports whether a service is a job that "service run" created.
 func IsOneOff(spec *api.ServiceSpec) bool {

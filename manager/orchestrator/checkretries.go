@@ -40,7 +40,7 @@ func labelCheckRetries(svc *api.Service, t *api.Task) {
 // isOnlyHolderOfData reports whether t is the only replica of a project's service that has data.
 func isOnlyHolderOfData(svc *api.Service, t *api.Task) bool {
 	spec := svc.GetSpec()
-	if !state.IsProject(spec) || spec.GetReplicated().GetReplicas() != 1 {
+	if !state.IsProjectSingleton(spec) {
 		return false
 	}
 	return claims.CanWriteData(nil, t.GetSpec())

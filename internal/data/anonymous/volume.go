@@ -61,22 +61,22 @@ func VolumesOf(s *store.Snapshot, x *claims.Index, t *api.Task) (found []Volume,
 }
 
 // IsBuilt reports whether the project's build fills the volume. It lasts until that changes its files.
-func (a Volume) IsBuilt() bool { return imagevolume.IsBuilt(a.Source) }
+func (v Volume) IsBuilt() bool { return imagevolume.IsBuilt(v.Source) }
 
 // Expand returns the name that the source of a mount has for the task.
-func (a Volume) Expand(source string) string {
-	name, _ := template.New(a.Task, template.NodeOf(a.Node.GetId(), a.Node.GetDescription())).Expand(source) // the spec was checked
+func (v Volume) Expand(source string) string {
+	name, _ := template.New(v.Task, template.NodeOf(v.Node.GetId(), v.Node.GetDescription())).Expand(source) // the spec was checked
 	return name
 }
 
 // HowToCopy returns the step that copies the data to a new volume, or to a folder if the name is an absolute path.
 // The container stays paused, so that it accepts no write that the copy lacks.
-func (a Volume) HowToCopy(name string) string {
-	commands, copying := copySteps(a.Directory, name)
-	if a.Container.State != skep.TaskContainer_PAUSED {
-		commands = append(commands, "docker pause "+a.Container.Name)
+func (v Volume) HowToCopy(name string) string {
+	commands, copying := copySteps(v.Directory, name)
+	if v.Container.State != skep.TaskContainer_PAUSED {
+		commands = append(commands, "docker pause "+v.Container.Name)
 	}
-	step := fmt.Sprintf("run '%s' as root on %s", strings.Join(append(commands, copying...), " && "), state.NodeName(a.Node))
+	step := fmt.Sprintf("run '%s' as root on %s", strings.Join(append(commands, copying...), " && "), state.NodeName(v.Node))
 	if path.IsAbs(name) {
 		step += " (it copies only to an empty folder, so remove what a failed copy has left)"
 	}

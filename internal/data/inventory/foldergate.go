@@ -54,7 +54,7 @@ func NewFolderGate(s *store.Store, ask swarmds.Ask, log *slog.Logger, nodeID str
 	}
 }
 
-// Blocks reports whether t must not start before it has passed a check. It does not block.
+// Blocks reports whether t must not start before it has passed a check. It returns at once.
 func (g *FolderGate) Blocks(s *store.Snapshot, t *api.Task) bool {
 	if g.ask == nil || !claims.AboutToStart(t) || g.passed[t.GetId()] {
 		return false

@@ -32,7 +32,7 @@ func Assign(s *store.Snapshot, t *api.Task) {
 // slot is sorted oldest first.
 func Needed(s *store.Snapshot, svc *api.Service, slot []*api.Task) []*api.Task {
 	spec := svc.GetSpec()
-	if !state.IsProject(spec) || model.Job(spec) {
+	if !model.IsProjectDaemon(spec) {
 		return nil
 	}
 	next := &api.Task{Spec: spec.GetTask(), Endpoint: &api.Endpoint{Spec: spec.GetEndpoint()}}

@@ -56,7 +56,7 @@ func applies(spec *api.ServiceSpec, t *api.Task) bool {
 	if state.HasHostSettings(t.GetSpec()) { // the engine registers the names of a recreated container at its start
 		return false
 	}
-	return state.IsProject(spec) && spec.GetReplicated().GetReplicas() == 1 && t.GetSpec().GetContainer() != nil
+	return state.IsProjectSingleton(spec) && t.GetSpec().GetContainer() != nil
 }
 
 // hostName returns "" if the engine will choose the name.

@@ -17,7 +17,7 @@ import (
 
 // Of returns the container name to reserve for a service with this spec, or "" if it needs none.
 func Of(spec *api.ServiceSpec) string {
-	if !state.IsProject(spec) || model.Job(spec) {
+	if !model.IsProjectDaemon(spec) {
 		return ""
 	}
 	svc := &api.Service{Spec: spec}

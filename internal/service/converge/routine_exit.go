@@ -65,7 +65,7 @@ func passedCheck(t *api.Task) bool {
 
 // isQueueConsumer reports whether spec is a project's service that is always restarted, and has no site and no published port.
 func isQueueConsumer(spec *api.ServiceSpec) bool {
-	if !state.IsProject(spec) || model.Job(spec) {
+	if !model.IsProjectDaemon(spec) {
 		return false
 	}
 	if policy := state.RestartPolicy(spec); policy != nil && policy.Condition != api.RestartPolicy_ANY {

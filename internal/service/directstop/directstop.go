@@ -24,7 +24,7 @@ func isPossible(s *store.Snapshot, t *api.Task) bool {
 
 func isSingleWithoutSite(svc *api.Service) bool {
 	spec := svc.GetSpec()
-	if !state.IsProject(spec) || spec.GetReplicated().GetReplicas() != 1 {
+	if !state.IsProjectSingleton(spec) {
 		return false
 	}
 	return !converge.HasRouterLabel(spec) && stopdelay.Of(svc) == 0

@@ -90,7 +90,7 @@ func suitsWaiting(spec *api.ServiceSpec) bool {
 // and keeps the old task in reserve for the monitor period.
 func SwitchesOnce(s *store.Snapshot, svc *api.Service) bool {
 	spec := svc.GetSpec()
-	if !state.IsProject(spec) || spec.GetReplicated().GetReplicas() != 1 {
+	if !state.IsProjectSingleton(spec) {
 		return false
 	}
 	config := spec.GetUpdate()

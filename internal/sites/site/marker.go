@@ -66,7 +66,7 @@ func NewMarker(s *store.Snapshot, stored *api.Service, host string, t *api.Task)
 	if _, labelled := state.StopDelay(spec); labelled || !model.Updating(stored) {
 		return nil
 	}
-	if !state.IsProject(spec) || spec.GetReplicated().GetReplicas() != 1 {
+	if !state.IsProjectSingleton(spec) {
 		return nil
 	}
 	pollsTooRarely := ProxyLag(s) > verdict.RouteLimit

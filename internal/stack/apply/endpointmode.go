@@ -42,8 +42,7 @@ func (r *Request) SupplyEndpointModes(s *store.Snapshot) error {
 // leavesModeOpen reports whether a project's service has a virtual IP only because that is the default.
 func leavesModeOpen(service *skep.StackService) bool {
 	spec := service.Spec
-	isProjectContainer := state.IsProject(spec) && spec.GetTask().GetContainer() != nil
-	return isProjectContainer && !service.EndpointModeSet && spec.GetEndpoint().GetMode() == api.EndpointSpec_VIP
+	return state.IsProjectContainer(spec) && !service.EndpointModeSet && spec.GetEndpoint().GetMode() == api.EndpointSpec_VIP
 }
 
 // replicasSharePort reports whether several replicas would need the same host port.

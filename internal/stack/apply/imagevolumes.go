@@ -28,7 +28,7 @@ import (
 // keepImageVolumes copies the image volumes of old to a project's spec that mounts nothing else in their place, and
 // renews them for "up -V". It does so even if the image could not be inspected. old is nil for a new service.
 func (d *Deployment) keepImageVolumes(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) {
-	if !state.IsProject(spec) || spec.GetTask().GetContainer() == nil {
+	if !state.IsProjectContainer(spec) {
 		return
 	}
 	for _, m := range lookup.MountsOf(old.GetSpec().GetTask()) {

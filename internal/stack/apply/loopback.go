@@ -27,7 +27,7 @@ import (
 // for a new service.
 func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *api.Service, want *api.ServiceSpec,
 ) (*api.ServiceSpec, []string, error) {
-	if !state.IsProject(want) || d.hasFinalSpecs() || want.GetTask().GetContainer() == nil {
+	if !state.IsProjectContainer(want) || d.hasFinalSpecs() {
 		return want, nil, nil
 	}
 	spec := proto.CloneOf(want)

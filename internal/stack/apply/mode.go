@@ -25,6 +25,6 @@ func (r *Request) modeWarnings(old *api.Service, spec *api.ServiceSpec) []string
 
 // keepsIsolation reports whether the request must be refused if it cannot isolate a network.
 func (r *Request) keepsIsolation() bool {
-	fromCompose := func(s *skep.StackService) bool { return state.IsProject(s.Spec) }
-	return !r.Options.Rollback && slices.ContainsFunc(r.Services, fromCompose)
+	isProject := func(s *skep.StackService) bool { return state.IsProject(s.Spec) }
+	return !r.Options.Rollback && slices.ContainsFunc(r.Services, isProject)
 }

@@ -95,7 +95,7 @@ func (d *Deployment) supplyOrder(s *store.Snapshot, old *api.Service, spec *api.
 
 // choosesOrder reports whether the deploy decides the update order of spec. A rollback restores an earlier decision.
 func (d *Deployment) choosesOrder(spec *api.ServiceSpec) bool {
-	if d.hasFinalSpecs() || !state.IsProject(spec) || model.Job(spec) || state.HasPrivilegedSettings(spec.Task) {
+	if d.hasFinalSpecs() || !model.IsProjectDaemon(spec) || state.HasPrivilegedSettings(spec.Task) {
 		return false
 	}
 	return spec.Update == nil || d.byName[spec.Annotations.Name].GetUpdateOrderUnset()

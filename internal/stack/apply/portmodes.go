@@ -30,8 +30,7 @@ func (r *Request) SupplyPortModes(s *store.Snapshot) error {
 	reliedOn := r.meshPortsInUse(s)
 	for _, service := range r.Services {
 		spec := service.Spec
-		isProjectContainer := state.IsProject(spec) && spec.GetTask().GetContainer() != nil
-		if awaitsUpgrade || !isProjectContainer || len(spec.GetEndpoint().GetPorts()) == 0 {
+		if awaitsUpgrade || !state.IsProjectContainer(spec) || len(spec.GetEndpoint().GetPorts()) == 0 {
 			service.PortModes = nil
 			continue
 		}

@@ -89,7 +89,7 @@ func hasUnsharedData(s *store.Snapshot, v *api.Service, isRelevant func(other *a
 // data with the site's web server.
 func keepsImageDespite(s *store.Snapshot, v *api.Service, st *skep.AwaitedSite) bool {
 	sameImage := imageOf(v.Spec.GetTask()) == imageOf(v.PreviousSpec.GetTask())
-	if sameImage || st.Service == store.NameOf(v) || !state.IsProject(v.Spec) || model.Job(v.Spec) {
+	if sameImage || st.Service == store.NameOf(v) || !model.IsProjectDaemon(v.Spec) {
 		return false
 	}
 	return hasUnsharedData(s, v, func(other *api.Service) bool { return store.NameOf(other) == st.Service })
