@@ -28,10 +28,10 @@ func (e engineAt) Socket() string { return e.socket }
 
 func TestRecordedPauseEndsOnceTheEngineAnswers(t *testing.T) {
 	dir := t.TempDir()
-	w := New(Config{Engine: engineAt{socket: dir + "/sock"}, PauseRecord: filepath.Join(dir, PauseRecordName)})
-	write(t, w.PauseRecord, "db\ngone")
+	runner := New(Config{Engine: engineAt{socket: dir + "/sock"}, PauseRecord: filepath.Join(dir, PauseRecordName)})
+	write(t, runner.PauseRecord, "db\ngone")
 	stopping, stop := context.WithCancel(t.Context())
-	if stop(); w.resumeRecorded(stopping) == nil || read(w.PauseRecord) == "" {
+	if stop(); runner.resumeRecorded(stopping) == nil || read(runner.PauseRecord) == "" {
 		t.Fatal("the record is gone, although nothing has resumed")
 	}
 	var resumed sync.Map
@@ -49,9 +49,9 @@ func TestRecordedPauseEndsOnceTheEngineAnswers(t *testing.T) {
 	engine.Listener = listener
 	engine.Start()
 	defer engine.Close()
-	must(t, w.EndPause(t.Context()))
-	if _, found := resumed.Load("db"); !found || hasData(w.PauseRecord) {
-		t.Errorf("resumed: %t; the record has %q", found, read(w.PauseRecord))
+	must(t, runner.EndPause(t.Context()))
+	if _, found := resumed.Load("db"); !found || hasData(runner.PauseRecord) {
+		t.Errorf("resumed: %t; the record has %q", found, read(runner.PauseRecord))
 	}
 }
 
