@@ -1,5 +1,5 @@
-// Command protogen compiles the .proto files under api/ and internal/ with the plugins pinned in this
-// module, and writes the Go code next to each file.
+// Command protogen compiles the .proto files under api/, internal/ and raft/ with the plugins pinned in
+// this module, and writes the Go code next to each file.
 //
 // Files are registered by their path from the repository root ("api/raft.proto"), because etcd's raft
 // already registers "raft.proto".
@@ -73,7 +73,7 @@ func run(root string) error {
 	return nil
 }
 
-// sources lists the .proto files below api/ and internal/, relative to root and sorted.
+// sources lists the .proto files below api/, internal/ and raft/, relative to root and sorted.
 func sources(root string) ([]string, error) {
 	var names []string
 	visit := func(path string, d fs.DirEntry, err error) error {
@@ -84,7 +84,7 @@ func sources(root string) ([]string, error) {
 		names = append(names, filepath.ToSlash(rel))
 		return err
 	}
-	for _, dir := range []string{"api", "internal"} {
+	for _, dir := range []string{"api", "internal", "raft"} {
 		if err := filepath.WalkDir(filepath.Join(root, dir), visit); err != nil {
 			return nil, err
 		}

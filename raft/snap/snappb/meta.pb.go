@@ -37,7 +37,7 @@ type Meta struct {
 
 func (x *Meta) Reset() {
 	*x = Meta{}
-	mi := &file_internal_state_snappb_meta_proto_msgTypes[0]
+	mi := &file_raft_snap_snappb_meta_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +49,7 @@ func (x *Meta) String() string {
 func (*Meta) ProtoMessage() {}
 
 func (x *Meta) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_state_snappb_meta_proto_msgTypes[0]
+	mi := &file_raft_snap_snappb_meta_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +62,7 @@ func (x *Meta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meta.ProtoReflect.Descriptor instead.
 func (*Meta) Descriptor() ([]byte, []int) {
-	return file_internal_state_snappb_meta_proto_rawDescGZIP(), []int{0}
+	return file_raft_snap_snappb_meta_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Meta) GetRaft() *raftpb.SnapshotMetadata {
@@ -100,11 +100,11 @@ func (x *Meta) GetReceived() bool {
 	return false
 }
 
-var File_internal_state_snappb_meta_proto protoreflect.FileDescriptor
+var File_raft_snap_snappb_meta_proto protoreflect.FileDescriptor
 
-const file_internal_state_snappb_meta_proto_rawDesc = "" +
+const file_raft_snap_snappb_meta_proto_rawDesc = "" +
 	"\n" +
-	" raft/snap/snappb/meta.proto\x12\tskep.snap\x1a\x12api/snapshot.proto\x1a\n" +
+	"\x1braft/snap/snappb/meta.proto\x12\tskep.snap\x1a\x12api/snapshot.proto\x1a\n" +
 	"raft.proto\"\xbb\x01\n" +
 	"\x04Meta\x12,\n" +
 	"\x04raft\x18\x01 \x01(\v2\x18.raftpb.SnapshotMetadataR\x04raft\x12C\n" +
@@ -113,27 +113,27 @@ const file_internal_state_snappb_meta_proto_rawDesc = "" +
 	"membership\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1a\n" +
-	"\breceived\x18\x05 \x01(\bR\breceivedB\x1cZ\x1askep/internal/state/snappbb\x06proto3"
+	"\breceived\x18\x05 \x01(\bR\breceivedB\x17Z\x15skep/raft/snap/snappbb\x06proto3"
 
 var (
-	file_internal_state_snappb_meta_proto_rawDescOnce sync.Once
-	file_internal_state_snappb_meta_proto_rawDescData []byte
+	file_raft_snap_snappb_meta_proto_rawDescOnce sync.Once
+	file_raft_snap_snappb_meta_proto_rawDescData []byte
 )
 
-func file_internal_state_snappb_meta_proto_rawDescGZIP() []byte {
-	file_internal_state_snappb_meta_proto_rawDescOnce.Do(func() {
-		file_internal_state_snappb_meta_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_state_snappb_meta_proto_rawDesc), len(file_internal_state_snappb_meta_proto_rawDesc)))
+func file_raft_snap_snappb_meta_proto_rawDescGZIP() []byte {
+	file_raft_snap_snappb_meta_proto_rawDescOnce.Do(func() {
+		file_raft_snap_snappb_meta_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_raft_snap_snappb_meta_proto_rawDesc), len(file_raft_snap_snappb_meta_proto_rawDesc)))
 	})
-	return file_internal_state_snappb_meta_proto_rawDescData
+	return file_raft_snap_snappb_meta_proto_rawDescData
 }
 
-var file_internal_state_snappb_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
-var file_internal_state_snappb_meta_proto_goTypes = []any{
+var file_raft_snap_snappb_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_raft_snap_snappb_meta_proto_goTypes = []any{
 	(*Meta)(nil),                    // 0: skep.snap.Meta
 	(*raftpb.SnapshotMetadata)(nil), // 1: raftpb.SnapshotMetadata
 	(*api.ClusterSnapshot)(nil),     // 2: docker.swarmkit.v1.ClusterSnapshot
 }
-var file_internal_state_snappb_meta_proto_depIdxs = []int32{
+var file_raft_snap_snappb_meta_proto_depIdxs = []int32{
 	1, // 0: skep.snap.Meta.raft:type_name -> raftpb.SnapshotMetadata
 	2, // 1: skep.snap.Meta.membership:type_name -> docker.swarmkit.v1.ClusterSnapshot
 	2, // [2:2] is the sub-list for method output_type
@@ -143,26 +143,26 @@ var file_internal_state_snappb_meta_proto_depIdxs = []int32{
 	0, // [0:2] is the sub-list for field type_name
 }
 
-func init() { file_internal_state_snappb_meta_proto_init() }
-func file_internal_state_snappb_meta_proto_init() {
-	if File_internal_state_snappb_meta_proto != nil {
+func init() { file_raft_snap_snappb_meta_proto_init() }
+func file_raft_snap_snappb_meta_proto_init() {
+	if File_raft_snap_snappb_meta_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_state_snappb_meta_proto_rawDesc), len(file_internal_state_snappb_meta_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raft_snap_snappb_meta_proto_rawDesc), len(file_raft_snap_snappb_meta_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   1,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_internal_state_snappb_meta_proto_goTypes,
-		DependencyIndexes: file_internal_state_snappb_meta_proto_depIdxs,
-		MessageInfos:      file_internal_state_snappb_meta_proto_msgTypes,
+		GoTypes:           file_raft_snap_snappb_meta_proto_goTypes,
+		DependencyIndexes: file_raft_snap_snappb_meta_proto_depIdxs,
+		MessageInfos:      file_raft_snap_snappb_meta_proto_msgTypes,
 	}.Build()
-	File_internal_state_snappb_meta_proto = out.File
-	file_internal_state_snappb_meta_proto_goTypes = nil
-	file_internal_state_snappb_meta_proto_depIdxs = nil
+	File_raft_snap_snappb_meta_proto = out.File
+	file_raft_snap_snappb_meta_proto_goTypes = nil
+	file_raft_snap_snappb_meta_proto_depIdxs = nil
 }
