@@ -11,7 +11,10 @@ var rules = []struct {
 	check func(*Tree) []Violation
 }{
 	{"folders import lower floors only", Floors},
+	{"a node's half stays apart from the store and from swarmctl", Roles},
+	{"the paths that the rules name exist", Paths},
 	{"every package has a doc.go", Docs},
+	{"every folder under internal has a doc.go", FolderDocs},
 	{"no package has a generic name", Names},
 	{"only rpc creates a gRPC server", Servers},
 	{"only pairing code reads the pairing record", Machines},

@@ -10,7 +10,7 @@ import (
 const claimsPackage = "internal/data/claims"
 
 // claimCode lists the packages that define, encode or own claims.
-var claimCode = []string{"api/skep", "internal/state", "store/collection", claimsPackage}
+var claimCode = []string{apiPackage, "internal/state", "store/collection", claimsPackage}
 
 // claimFlags lists, by message, the fields from which the owner derives the state and the identity of a copy.
 var claimFlags = map[string][]string{
@@ -78,7 +78,7 @@ func messageName(t types.Type) string {
 	if pointer, ok := t.(*types.Pointer); ok {
 		t = pointer.Elem()
 	}
-	if named, ok := t.(*types.Named); ok && named.Obj().Pkg() != nil && named.Obj().Pkg().Path() == module+"/api/skep" {
+	if named, ok := t.(*types.Named); ok && named.Obj().Pkg() != nil && named.Obj().Pkg().Path() == module+"/"+apiPackage {
 		return named.Obj().Name()
 	}
 	return ""

@@ -30,6 +30,23 @@ func Docs(t *Tree) []Violation {
 	return out
 }
 
+// FolderDocs checks that a folder under internal/ has a doc.go even if all of its code is in subpackages.
+func FolderDocs(t *Tree) []Violation {
+	var missing []string
+	for _, p := range t.Packages {
+		for folder := path.Dir(p.Dir); strings.HasPrefix(folder, "internal/"); folder = path.Dir(folder) {
+			if t.packageAt(folder) == nil && !slices.Contains(missing, folder) {
+				missing = append(missing, folder)
+			}
+		}
+	}
+	var out []Violation
+	for _, folder := range missing {
+		out = append(out, Violation{folder, "missing doc.go", "add a doc.go that says what belongs in the folder, and what does not"})
+	}
+	return out
+}
+
 var genericNames = []string{"util", "utils", "common", "helper", "helpers", "misc", "shared", "lib", "types", "base"}
 
 // Names rejects generic package names such as "util".

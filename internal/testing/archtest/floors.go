@@ -10,21 +10,23 @@ import (
 // floors lists every folder, from the bottom. A folder imports only those on earlier floors, so no two folders import
 // each other. A package belongs to its nearest listed ancestor. docs/ARCHITECTURE.md shows the same order.
 var floors = [][]string{
-	{"api", "examples", "internal/text"},
+	{"api", "examples"},
+	{"internal/sys"},
 	{"internal/state"},
 	{"model"},
-	{"plugin", "internal/sys"},
-	{"ca", "store"},
+	{"ca", "plugin", "store"},
 	{"client", "raft", "internal/access"},
-	{"internal/access/featuregate", "internal/observe"},
-	{"rpc", "internal/workload"},
-	{"internal/engine/nodelink", "internal/volumes"},
+	{"internal/service"},
+	{"rpc"},
+	{"internal/engine"},
+	{"agent", "internal/data"},
 	{"internal/sites"},
-	{"internal/docker", "internal/project/placement"},
+	{"internal/network", "internal/project"},
+	{"internal/images"},
+	{"internal/machine", "internal/access/userport"},
 	{
 		"manager/allocator", "manager/assignments", "manager/csi", "manager/gossip", "manager/issuer",
 		"manager/orchestrator", "manager/reaper", "manager/rotator", "manager/scheduler",
-		"agent", "internal/images", "internal/access/userport",
 	},
 	{
 		"manager/caserver", "manager/controlapi", "manager/dispatcher", "manager/logbroker",
@@ -33,9 +35,16 @@ var floors = [][]string{
 	},
 	{"internal/backup"},
 	{"internal/health"},
-	{"internal/health/dashboard", "internal/stack"},
-	{"cli", "internal/machine"},
-	{"internal/docker/takeover"},
+	{"internal/stack"},
+	{"internal/docker"},
+	{"cli/output"},
+	{"cli/command"},
+	{"cli/specflags"},
+	{"cli/servicecmd"},
+	{"cli/datacmd"},
+	{"cli/clustercmd"},
+	{"cli/accesscmd", "cli/monitorcmd", "cli/stackcmd"},
+	{"cli"},
 	{"manager"},
 	{"node"},
 	{"cmd"},
@@ -53,7 +62,7 @@ func floorOf(dir string) (folder string, floor int, listed bool) {
 
 // isTestSupport reports whether dir holds test support code, which has no floor.
 func isTestSupport(dir string) bool {
-	return strings.HasPrefix(dir, "internal/testing/") || strings.HasPrefix(dir, "test/") || strings.HasSuffix(dir, "test")
+	return isInFolder(dir, "internal/testing") || isInFolder(dir, "test") || strings.HasSuffix(dir, "test")
 }
 
 // Floors checks that every package is in a folder with a floor, and imports only its own folder and those on lower floors.
@@ -94,5 +103,5 @@ func checkImport(folder string, floor int, dir string) (what, fix string) {
 		return "", ""
 	}
 	return fmt.Sprintf("%s imports %s, but %s is not on a lower floor", folder, dir, other),
-		"import lower floors only: move the shared code down, or pass it in as a value"
+		"pass in what the package needs as a value, or give the package its own line in internal/testing/archtest/floors.go"
 }

@@ -19,8 +19,9 @@ var machineView = []string{
 
 // pairingCode lists the directories and files that create, verify or dissolve pairs, or keep a part of their record.
 var pairingCode = []string{
-	"internal/engine/localengine", "internal/machine/pairing/pairingnode", "internal/machine/pairing/pairingserver", "internal/docker/takeover",
-	"internal/project/hostsettings", "internal/project/hostsettings/hostsettingsnode", "node/engine.go", "manager/dispatcher/engines.go", "manager/dispatcher/stopping.go",
+	"internal/machine/pairing/pairingnode", "internal/machine/pairing/pairingserver", "internal/docker/takeover",
+	"internal/project/hostsettings", "internal/project/hostsettings/hostsettingsnode",
+	"internal/engine/localengine/engine.go", "node/engine.go", "manager/dispatcher/engines.go", "manager/dispatcher/stopping.go",
 }
 
 // Machines checks that production code outside pairing sees machines only through pair's view.

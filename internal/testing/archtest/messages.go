@@ -16,14 +16,14 @@ var messageReaders = []string{
 	"internal/state",
 	"internal/data/claims/folders.go",
 	// The words of gRPC, restic, the Go library and the kernel.
-	"cli/connect_release.go",
-	"cli/exit.go",
+	"cli/command/connect_release.go",
+	"cli/command/exit.go",
 	"internal/backup/backupserver/configure.go",
 	"internal/images/shipped/shippednode/trust.go",
 	"internal/move/movenode/move.go",
 	// The words of a Docker Engine.
-	"cli/proxy.go",
-	"cli/service_run_network.go",
+	"cli/stackcmd/proxy.go",
+	"cli/servicecmd/service_run_network.go",
 	"internal/project/keptfiles/sources.go",
 	"internal/health/explain/missingpath.go",
 	"internal/health/healthreport/image_pulls.go",

@@ -2,6 +2,7 @@ package archtest
 
 import (
 	"go/types"
+	"slices"
 	"strings"
 )
 
@@ -22,8 +23,7 @@ func Remarks(t *Tree) []Violation {
 	}
 	var out []Violation
 	for _, p := range t.Packages {
-		hasPlans := p.Dir == "cli" || strings.HasPrefix(p.Dir+"/", "internal/stack/")
-		if !hasPlans || isTestSupport(p.Dir) || p.Dir == remarkPackage {
+		if isTestSupport(p.Dir) || p.Dir == apiPackage || p.Dir == remarkPackage || !mentionsRemarks(p) {
 			continue
 		}
 		info := checker.infoOf(p)
@@ -36,4 +36,17 @@ func Remarks(t *Tree) []Violation {
 		}
 	}
 	return out
+}
+
+// mentionsRemarks saves checking the types of the packages that select no field with such a name.
+func mentionsRemarks(p *Package) bool {
+	for _, f := range p.sourceFiles() {
+		for _, e := range selectors(f) {
+			field := strings.TrimPrefix(e.Sel.Name, "Get")
+			if slices.Contains(remarkFields["StackChange"], field) || slices.Contains(remarkFields["StackPlan"], field) {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -18,7 +18,8 @@ func TestRules(t *testing.T) {
 		"docs": Docs, "names": Names, "servers": Servers, "machines": Machines,
 		"imports": Imports, "inits": Inits, "variables": Variables, "sleeps": Sleeps, "faults": Faults, "claims": Claims,
 		"statuses": SiteStatuses, "floors": Floors, "errorchains": ErrorChains, "remarks": Remarks,
-		"messages": Messages,
+		"messages": Messages, "roles": Roles, "folderdocs": FolderDocs,
+		"paths": func(t *Tree) []Violation { return missingPaths(t, []string{"cli", "cli/exit.go", "internal/stack"}) },
 	}
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

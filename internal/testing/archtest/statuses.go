@@ -9,6 +9,9 @@ import (
 
 const verdictPackage = "internal/sites/verdict"
 
+// siteJudges lists the folders in which only classOf may name an HTTP status.
+var siteJudges = []string{verdictPackage, "internal/sites/readiness", "internal/sites/site", "internal/sites/sitecheck", "internal/sites/sitehold"}
+
 // siteStatusFields lists, by message, the fields with the HTTP status of a site.
 var siteStatusFields = map[string][]string{"SiteAnswer": {"Status"}, "SiteBaseline": {"TaskStatus", "ProxyStatus"}}
 
@@ -20,7 +23,7 @@ func SiteStatuses(t *Tree) []Violation {
 	}
 	var out []Violation
 	for _, p := range t.Packages {
-		if isTestSupport(p.Dir) || p.Dir == "api/skep" {
+		if isTestSupport(p.Dir) || p.Dir == apiPackage {
 			continue
 		}
 		for _, f := range p.sourceFiles() {
@@ -39,7 +42,7 @@ func SiteStatuses(t *Tree) []Violation {
 }
 
 func judgesSites(p *Package) bool {
-	return p.Dir == verdictPackage || p.Dir == "internal/sites/readiness" || strings.HasPrefix(p.Dir, "internal/sites/site")
+	return slices.ContainsFunc(siteJudges, func(folder string) bool { return isInFolder(p.Dir, folder) })
 }
 
 // mentionsSites saves checking the types of the packages that cannot have an answer.

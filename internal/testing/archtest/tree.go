@@ -16,6 +16,9 @@ import (
 // module is the import path of the tree's root.
 const module = "skep"
 
+// apiPackage has the messages that Skep adds.
+const apiPackage = "api/skep"
+
 // Tree holds the parsed Go files of the main module and the docs checked against them.
 type Tree struct {
 	Fset     *token.FileSet
@@ -129,6 +132,20 @@ func (t *Tree) parse(fsys fs.FS, name string) (*File, error) {
 func (t *Tree) at(n ast.Node) string {
 	p := t.Fset.Position(n.Pos())
 	return fmt.Sprintf("%s:%d", p.Filename, p.Line)
+}
+
+// packageAt returns the package in dir, or nil.
+func (t *Tree) packageAt(dir string) *Package {
+	i := slices.IndexFunc(t.Packages, func(p *Package) bool { return p.Dir == dir })
+	if i < 0 {
+		return nil
+	}
+	return t.Packages[i]
+}
+
+// isInFolder reports whether dir is folder, or below it.
+func isInFolder(dir, folder string) bool {
+	return dir == folder || strings.HasPrefix(dir, folder+"/")
 }
 
 // sourceFiles returns p's files, excluding tests and generated code.
