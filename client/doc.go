@@ -1,4 +1,4 @@
-// Package deployclient connects nodes and tools to managers, over the control socket or mutual
+// Package client connects nodes and tools to managers, over the control socket or mutual
 // TLS. It also selects among managers, joins a swarm and renews certificates.
 //
 // A joining node trusts a root only if it matches the digest in the join token, and accepts

@@ -6,6 +6,8 @@
 // two nodes. The move of a volume, of a stack and of a drain differ only in what their plans put into the record.
 // The table in paths.go decides about each bind mount.
 //
+// This package is the leader's half, and movenode is the node's. What moves share with restores belongs in folder data.
+//
 // # Guarantees
 //
 //   - No spec changes, except for Skep's pins. From STOPPING until STARTING, the scheduler starts no task that can write

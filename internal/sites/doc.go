@@ -1,9 +1,9 @@
 // Package sites has no code. Its subpackages decide whether a task or a site works, and what the proxy is told about it.
-// Deploys and routes depend on these decisions. The health report only shows them.
+// What follows from a verdict is not decided here: folder stack undoes a deploy, and folder health reports a problem.
 //
 //   - site derives the ports and the sites of a service from the store.
-//   - verdict judges the answers.
-//   - sitecheck is the leader's side of the checks, and siteprobe is a node's.
+//   - sitecheck requests them, and verdict judges the answers.
 //   - readiness decides when a new task is ready.
 //   - routing decides which tasks get a site's requests.
+//   - sitehold keeps visitors waiting while a new version is judged.
 package sites

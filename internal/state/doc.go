@@ -7,6 +7,8 @@
 //
 // [Labels] and [Kinds] list everything that is stored. A new label or kind needs an entry there.
 //
+// Only the formats belong here. What a feature decides from its records belongs in that feature's folder.
+//
 // All functions are pure. A function named Set modifies its argument, which must be a private
 // shallow copy; the others leave their arguments unmodified.
 package state

@@ -11,7 +11,7 @@ import (
 const OutsideStopMemory = 24 * time.Hour
 
 // EndedContainer is what the leader knows about the container of a task that has ended on a paired engine. Only package
-// endedtasks writes it.
+// fencing writes it.
 type EndedContainer struct {
 	// BlocksSlot is set while the next task of the slot must wait, because the container runs or could still start.
 	BlocksSlot bool `json:"blocks_slot,omitempty"`

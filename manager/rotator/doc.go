@@ -2,6 +2,9 @@
 //
 // # Roles
 //
+// The operator sets Node.spec.desired_role, and this package reconciles raft membership and
+// Node.role. The node then renews its certificate, and starts or stops its manager.
+//
 // Promotion is immediate. A demoted manager becomes a worker only after leaving raft. If
 // that would break quorum, the demotion waits and the node's status explains why. A demoted
 // leader first transfers leadership. Raft members that are not managers are evicted at the

@@ -1,3 +1,3 @@
 // Package backupkey parses the keys of backups, which are age X25519 keys. It is separate from
-// package backup because swarmctl needs only the keys. Errors never include the input.
+// package statebackup because swarmctl needs only the keys. Errors never include the input.
 package backupkey

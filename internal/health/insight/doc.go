@@ -6,10 +6,11 @@
 //   - ExplainTask and ExplainService report why tasks are not running.
 //   - Addresses reports subnet and address usage.
 //
-// All methods are read-only. They collect the facts, and internal/health draws the conclusions.
+// All methods are read-only. They collect the facts, and packages healthreport, status and explain draw the conclusions.
 //
-// It also adds the last output of a failed health check to explanations and health reports.
+// # The output of health checks
 //
+// Explanations and health reports include the last output of a failed health check.
 // A Docker Engine tells the managers nothing about a check until it has killed the container. A container keeps the
 // results of its check, even once it has stopped, so a manager asks the paired swarmd when a user wants to know.
 //

@@ -4,6 +4,6 @@
 // The name of a kind starts the ID of its problems, which receivers of notifications store and match. A released
 // name keeps its meaning.
 //
-// It also recognizes a condition that comes and goes. The health report applies it to the nodes that go
-// down, and notifications to every problem.
+// A problem flaps if it comes and goes. The health report and notifications share the rule for that, which the report
+// applies to the nodes that go down, and notifications to every problem.
 package problem

@@ -6,6 +6,9 @@
 // because another deploy may have changed an image while this one was building. It calls [CheckStart] before it
 // starts a stopped service.
 //
+// The plan of a deploy adjusts the choice in one case: it adds the digest to a tag that runs without one, if the tasks of
+// that service are replaced anyway.
+//
 // For the services that are built, the table in builds.go decides from [BuildFacts] whether a project that moves from
 // Compose keeps the images that Compose has built.
 package imagechoice

@@ -17,6 +17,6 @@
 // swarm has of a project, from which package mounts decides what each relative path becomes. Errors
 // and warnings name the file and key.
 //
-// It also holds the size limits of a stack. The client applies them while it reads the files,
+// The size limits of a stack are in limit.go. swarmctl applies them while it reads the files,
 // so that it does not run out of memory, and the manager while it receives the stack.
 package compose

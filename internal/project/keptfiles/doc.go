@@ -6,7 +6,7 @@
 //  1. The scheduler calls [Assign]. A task awaits files if an earlier one had the same service, slot, node and
 //     generation (see model.SameGeneration). The dispatcher tells the engine only to prepare such a task.
 //  2. Once nothing else keeps the task from starting, the [Coordinator] sends swarmd the tasks that may have the files.
-//     Package writablelayer finds the one that does, and exchanges the layers. That can be repeated.
+//     Package keptfilesnode finds the one that does, and exchanges the layers. That can be repeated.
 //  3. The Coordinator stores the outcome, and the engine starts the task. If swarmd does not answer, the task starts without
 //     the files after the same wait as a task with data, and health reports that.
 //

@@ -9,9 +9,10 @@
 // Every decision is stored in the task as a [state.Wait]. Updates, statuses and deploys act on that record, and a new
 // leader continues from it. An engine repeats its reports to each new leader, so one that lacks this package stores RUNNING.
 //
-// It also adjusts how an engine checks the health of a project's task.
+// # Health checks
 //
-// The settings are only in the copy of a task that the dispatcher sends. Stored specs do not have them, so they appear
+// startcheck.go adjusts how an engine checks the health of a project's task.
+// The adjusted settings are only in the copy of a task that the dispatcher sends. Stored specs do not have them, so they appear
 // in no plan and make no task outdated.
 //
 // A task must get the same settings each time that it is sent, also by the next leader: an engine that receives a

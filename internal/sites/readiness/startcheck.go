@@ -21,7 +21,7 @@ const interval = time.Second
 // maxFirstInterval limits the interval of a first start.
 const maxFirstInterval = state.DefaultCheckInterval
 
-// longPeriod keeps an engine from killing a task that is at work on data. Package readiness enforces the default
+// longPeriod keeps an engine from killing a task that is at work on data. The rules in rules.go enforce the default
 // start period instead. The period ends with the first check that passes.
 const longPeriod = 7 * 24 * time.Hour
 

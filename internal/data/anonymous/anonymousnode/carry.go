@@ -134,7 +134,7 @@ func rename(from, to string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("rename %s: %w", from, err)
 	}
-	// Package anonymousnode takes the files that are older than their volume for those of the image.
+	// The search for data takes the files that are older than their volume for those of the image.
 	if err := os.Chtimes(filepath.Dir(to), volume.ModTime(), volume.ModTime()); err != nil {
 		return err
 	}

@@ -1,9 +1,9 @@
-// Package firewallnode reads the engine's firewall rules, so that package firewallnode can report what keeps traffic from
-// published ports. It changes no rule.
+// Package firewallnode is the node's half of package firewall, which lists the guarantees.
 //
-// It also looks after the network of a swarmd's machine. An [Enforcer] reports its addresses and routes to the
-// leader, and keeps the nftables table "inet swarmd" as the leader says. Package firewall lists the guarantees.
-// It also passes the reports and plans of package encryptionnode on.
+// An [Enforcer] reports the machine's addresses and routes to the leader, and keeps the nftables table "inet swarmd" as the
+// leader says. The reports and plans of package encryptionnode travel with those of the firewall.
+//
+// A [Reader] reads the engine's own rules and changes none, so that the report can say what keeps traffic from published ports.
 //
 // Only a [Table] changes anything, and only that one table. An Enforcer has none unless swarmd is given a file for it,
 // so no test and no swarmd that is started by hand changes the machine's rules by default.

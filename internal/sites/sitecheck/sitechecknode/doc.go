@@ -1,6 +1,4 @@
-// Package sitechecknode does the node's part of the site checks: it lists the sockets of tasks, and sends requests to them.
-//
-// It also is a node's side of the site checks. Package sitecheck is the leader's.
+// Package sitechecknode is the node's half of package sitecheck: it lists the sockets of tasks, and sends requests to them.
 //
 // It reads where a task listens from /proc and never connects to find out, because programs such as MySQL block a
 // host that connects and hangs up. It requests a site only over connections to one task: it resolves no name,
