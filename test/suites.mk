@@ -103,7 +103,8 @@ sim-fixed: ## The first 100 seeds of each simulator.
 # The goroutines of datasim take turns.
 CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -find -f '{{.Dir}}/*.go' ./...) | \
 	grep -vE '\.pb\.go$$|/sim/datasim/' | xargs dirname | sort -u | sed 's|^$(CURDIR)|.|')
-RACE_CORE := ./raft ./raft/transport ./store ./store/loop ./rpc ./agent ./manager ./node ./internal/engine/nodelink% ./internal/stack/deploy/deployserver%
+RACE_CORE := ./raft ./raft/transport ./store ./store/loop ./rpc ./agent ./manager ./node \
+	./internal/engine/nodelink ./internal/engine/nodelink/nodelinkserver ./internal/stack/deploy/deployserver
 # These tests run in fake time, so other work on the machine cannot affect them.
 FAKE_TIME := ./internal/testing/testcluster ./internal/testing/sim
 RACE_TEST := CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -tags=slow -skip=TestRollouts -timeout=60m
