@@ -68,6 +68,8 @@ type serviceExtras struct {
 	// siteNetwork is the key of the network that the service joins only because of x-skep.
 	siteNetwork  string
 	declaresSite bool
+	// withoutNameAlias holds the keys of the networks that have use_service_name_alias: false.
+	withoutNameAlias map[string]bool
 	// containerName is the name that Compose gives the first container.
 	containerName string
 	// expose holds the entries of that key.

@@ -9,7 +9,8 @@
 //
 // A project for docker compose takes another way to that dialect. Its files are scanned for limits
 // and line numbers, loaded and merged by compose-go, and translated into one document. The
-// translation keeps the project's isolation or fails.
+// translation keeps the project's isolation or fails. One table, in keytable.go, says of each key of the
+// specification whether it is applied, has no effect, is dropped with a warning, or is refused.
 //
 // Reading continues after an error, without the invalid value, so that one run finds all errors.
 //

@@ -6,6 +6,8 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 )
 
+// This file drops what docker stack deploy drops from a stack file. For a project, see [keyTable].
+
 // ignore removes a key that has no effect in a stack, and warns about it.
 func (d *document) ignore(m mapping, parent, name string) {
 	delete(m, name)
@@ -35,23 +37,23 @@ func whyIgnored(key, name string) string {
 	case "container_name":
 		return "a swarm names its containers; other services reach this one by its service name"
 	case "external_links":
-		return "the linked name is lost; put both containers on a network other than the default bridge, and use the container's name"
+		return lostLinkedName
 	case "expose", "links":
 		return "services on the same network reach each other by name, on all ports"
 	case "tmpfs", "shm_size":
 		return "add an entry with type: tmpfs to volumes"
 	case "cpus", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares", "mem_limit", "mem_reservation", "pids_limit":
-		return "use deploy.resources"
+		return useResources
 	case "selinux":
 		return "if the machine uses SELinux, give the files the type container_file_t with chcon"
 	case "scale":
 		return "use deploy.replicas"
 	case "volumes_from":
-		return "declare the volume under the top-level volumes key and mount it in each service"
+		return declareVolume
 	case "x-cluster-spec":
 		return "create the cluster volume with 'swarmctl volume create'"
 	case "oom_score_adj", "group_add", "dns_opt", "security_opt":
 		return "docker stack deploy does not apply it, so neither does Skep"
 	}
-	return "not supported in a stack"
+	return notSupported
 }

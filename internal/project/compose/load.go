@@ -41,6 +41,9 @@ type reader struct {
 	// emptyFiles holds the paths of the empty files that have become configs, by the name of the config.
 	emptyFiles map[string]string
 
+	// model holds a project's files as compose-go has merged them, with the values of their variables.
+	model mapping
+
 	documents    []*document // those that are merged, in that order
 	fileOrder    map[string]int
 	inherited    map[string][]base         // the services that each one extends, by keys such as services.web

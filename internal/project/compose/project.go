@@ -178,6 +178,7 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 	} else if err := validateModel(model); err != nil {
 		return nil, err
 	}
+	r.model = model
 	options := loader.ToOptions(&details, []func(*loader.Options){configure})
 	project, err := r.bindModel(model, options, details)
 	if malformed != nil {

@@ -128,6 +128,7 @@ func (b *builder) resolved() (mapping, error) {
 		return nil, err
 	}
 	for name := range file.Services {
+		showMissingAliases(child(child(root, "services"), name), b.extras[name].withoutNameAlias)
 		if err := showLocalNetworks(root, name, b.extras[name].host.Networks); err != nil {
 			return nil, err
 		}
@@ -137,6 +138,16 @@ func (b *builder) resolved() (mapping, error) {
 	}
 	dropDefaults(root, 0)
 	return root, nil
+}
+
+// showMissingAliases marks the swarm's networks on which a resolved service does not have its key as an alias.
+func showMissingAliases(service mapping, withoutNameAlias map[string]bool) {
+	networks := child(service, "networks")
+	for name := range networks {
+		if attachment := child(networks, name); attachment != nil && withoutNameAlias[name] {
+			attachment["use_service_name_alias"] = false
+		}
+	}
 }
 
 // showLocalNetworks adds the local networks of a service to a resolved file, under their names.

@@ -181,7 +181,7 @@ func (s serviceBuilder) healthcheck() *container.HealthConfig {
 	}
 }
 
-// attachments returns the service's networks, each with the service's key as an alias.
+// attachments returns the service's networks, by default each with the service's key as an alias.
 func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
 	if s.extras.process != nil {
 		return nil
@@ -199,7 +199,8 @@ func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
 		}
 		own := valueOr(s.Networks[name], types.ServiceNetworkConfig{})
 		a := swarm.NetworkAttachmentConfig{Target: s.scoped(name, declared.Name), Aliases: own.Aliases, DriverOpts: own.DriverOpts}
-		if container.NetworkMode(a.Target).IsUserDefined() { // host and bridge have no aliases
+		hasAliases := container.NetworkMode(a.Target).IsUserDefined() // host and bridge have none
+		if hasAliases && !s.extras.withoutNameAlias[name] {
 			a.Aliases = append(a.Aliases, s.Name)
 		}
 		if s.options.Compose && name == s.extras.siteNetwork { // all stacks share it, so a short name could lead to another's service

@@ -18,7 +18,7 @@ import (
 )
 
 // translator rewrites a project with the keys of docker stack deploy. It clears each key that it
-// has translated. Any other that a stack lacks is later dropped with a warning.
+// has translated. [keyTable] decides on the keys that are left.
 type translator struct {
 	*reader
 	project *spec.Project
@@ -105,6 +105,7 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 	}
 	root, err := decodeJSON(data)
 	delete(root, "name")
+	t.dropUnapplied(place{}, root)
 	return root, err
 }
 
@@ -149,7 +150,7 @@ func (s serviceTranslator) translate() {
 		s.Deploy = &spec.DeployConfig{}
 	}
 	s.takeHostSettings()
-	s.checkSupported()
+	s.refuseProcess()
 	s.Profiles = nil // compose-go has selected the services
 	s.translateEnvironment()
 	s.translateLabels()

@@ -56,7 +56,7 @@ func (s serviceTranslator) translatePullPolicy() {
 
 // translatePlatform takes the platform of a service that has no build.
 func (s serviceTranslator) translatePlatform() {
-	if s.Platform == "" || s.Build != nil || s.extras.build != nil {
+	if s.Platform == "" {
 		return
 	}
 	s.note("platform", "it is emulated only if the image has the platform of no machine; otherwise each machine runs the image for its own")

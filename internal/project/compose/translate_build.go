@@ -45,7 +45,10 @@ func (t *translator) translateBuilds(services map[string]serviceTranslator) {
 	for _, name := range sortedKeys(services) {
 		if s := services[name]; s.Build != nil {
 			s.extras.build = t.buildOf(*s.ServiceConfig, builds)
-			s.Image, s.Build = s.extras.build.Image, nil
+			s.Image, s.Build, s.Platform = s.extras.build.Image, nil, ""
+			if s.PullPolicy == spec.PullPolicyBuild {
+				s.PullPolicy = ""
+			}
 		}
 	}
 }
@@ -103,11 +106,7 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 		}
 	}
 	b.Variables, b.Unset = t.argumentVariables(s.Name, args)
-	for setting, value := range map[string]string{"provenance": c.Provenance, "sbom": c.SBOM} {
-		if value != "" && value != "false" {
-			t.warnf(t.at(join(key, setting)), "ignored: a shipped image has no attestations")
-		}
-	}
+	t.dropUnapplied(placeOfService(s.Name).below("build"), child(child(t.model, "services"), s.Name)["build"])
 	for _, name := range sortedKeys(c.Labels) {
 		add("label", name+"="+c.Labels[name])
 	}

@@ -207,11 +207,14 @@ func (s serviceTranslator) localNetwork(key string, definition *state.NetworkDef
 		maps.Copy(n.DriverOptions, a.DriverOpts)
 	}
 	if len(a.LinkLocalIPs) > 0 {
-		s.note("networks."+key+".link_local_ips", "ignored: not supported in a stack")
+		s.decideFate(placeOfService(s.Name).below("networks").entry(key).below("link_local_ips"), a.LinkLocalIPs)
 	}
 	n.Aliases = []string{s.serviceName(s.Name)}
 	if key != s.extras.siteNetwork { // the files do not ask for short names there, which could be another project's
-		n.Aliases = slices.Concat([]string{s.Name}, a.Aliases, n.Aliases)
+		n.Aliases = slices.Concat(a.Aliases, n.Aliases)
+		if !s.extras.withoutNameAlias[key] {
+			n.Aliases = slices.Insert(n.Aliases, 0, s.Name)
+		}
 		n.ReplicaPrefix = s.name + "-" + s.Name + "-"
 	}
 	return n

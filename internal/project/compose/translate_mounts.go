@@ -74,7 +74,7 @@ func (s serviceTranslator) translateMounts() {
 				fmt.Sprintf("%s:%s,size=%d,mode=%o", v.Target, access, v.Tmpfs.Size, v.Tmpfs.Mode))
 			continue
 		case v.Type == spec.VolumeTypeImage:
-			s.dropUnsupported(s.key+".volumes", "a swarm cannot mount an image")
+			s.decideFate(place{path: "services.*.volumes.[].type", key: s.key + ".volumes", service: s.Name}, v.Type)
 			continue
 		case v.Type == spec.VolumeTypeVolume && v.Source != "":
 			s.useVolume(v.Source)

@@ -51,8 +51,11 @@ func (t *translator) reportBridgeOption(key, option, value string) {
 
 func (s serviceTranslator) translateAttachments() {
 	s.translateNetworkMode()
+	s.extras.withoutNameAlias = map[string]bool{}
 	for name, a := range s.Networks {
 		a = cmp.Or(a, &spec.ServiceNetworkConfig{})
+		s.extras.withoutNameAlias[name] = !a.ServiceNameAliasEnabled()
+		a.UseServiceNameAlias = nil
 		s.Networks[name] = a
 		s.addAlias(name, s.ContainerName)
 		if !strings.Contains(s.Hostname, "{{") {
@@ -110,7 +113,8 @@ func (s serviceTranslator) onHost(network string) bool {
 
 func (s serviceTranslator) addAlias(network, alias string) {
 	a := s.Networks[network]
-	if alias != "" && alias != s.Name && !s.onHost(network) && !slices.Contains(a.Aliases, alias) {
+	isImplied := alias == s.Name && !s.extras.withoutNameAlias[network]
+	if alias != "" && !isImplied && !s.onHost(network) && !slices.Contains(a.Aliases, alias) {
 		a.Aliases = append(a.Aliases, alias)
 	}
 }
@@ -128,7 +132,11 @@ func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
 			}
 			s.dropImpliedRestart(target)
 			for network := range s.Networks {
-				if other.Networks[network] == nil || alias == "" {
+				if other.Networks[network] == nil {
+					continue
+				}
+				if alias == "" { // a link provides the name even if the other service has switched that alias off
+					other.addAlias(network, target)
 					continue
 				}
 				id := [2]string{network, alias}

@@ -32,9 +32,9 @@ func (t *translator) dropUnsupported(key, why string) {
 
 func (t *translator) checkProject() {
 	if len(t.project.Jobs) > 0 {
-		t.dropUnsupported("jobs", "a stack has no triggered jobs")
+		t.decideFate(place{}.below("jobs"), sortedKeys(t.project.Jobs))
 	}
-	t.project.Jobs, t.project.Extensions, t.project.Models = nil, nil, nil // a service that uses a model is reported
+	t.project.Jobs, t.project.Extensions, t.project.Models = nil, nil, nil
 	declared := t.project.AllServices().GetProfiles()
 	for _, profile := range t.options.Profiles {
 		if profile != "*" && !slices.Contains(declared, profile) {
@@ -44,33 +44,7 @@ func (t *translator) checkProject() {
 	}
 }
 
-func (s serviceTranslator) checkSupported() {
-	const (
-		namespaces = "a service can share this namespace only with the host"
-		hooks      = "a swarm runs no hooks"
-	)
-	for _, c := range []struct {
-		setting string
-		used    bool
-		why     string
-	}{
-		{"pid", s.Pid != "", namespaces},
-		{"ipc", strings.Contains(s.Ipc, ":"), namespaces},
-		{"uts", s.Uts != "", namespaces},
-		{"userns_mode", s.UserNSMode != "", namespaces},
-		{"volumes_from", len(s.VolumesFrom) > 0, "services can share only named volumes"},
-		{"volume_driver", s.VolumeDriver != "", "a swarm takes the driver from the volume's declaration"},
-		{"use_api_socket", s.UseAPISocket, "a service gets the Docker socket only from a bind mount"},
-		{"pre_start", len(s.PreStart) > 0, hooks},
-		{"post_start", len(s.PostStart) > 0, hooks},
-		{"pre_stop", len(s.PreStop) > 0, hooks},
-		{"provider", s.Provider != nil, "a swarm has no providers"},
-		{"models", len(s.Models) > 0, "a swarm runs no models"},
-	} {
-		if c.used {
-			s.unsupported(join(s.key, c.setting), c.why)
-		}
-	}
+func (s serviceTranslator) refuseProcess() {
 	if _, set := s.find(join(s.key, extensionKey+".process")); set {
 		s.failf(join(s.key, extensionKey), "a project has no process services; deploy the file without --compose")
 	}
