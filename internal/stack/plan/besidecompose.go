@@ -240,8 +240,8 @@ func (s *simulation) runsOnNetwork(n *api.Node, network *api.Network) bool {
 	return false
 }
 
-// wantedTasks returns the tasks that svc has after the deployment, oldest first, except tasks that had already ended
-// before the deployment.
+// wantedTasks returns the tasks that svc has after the deployment, oldest first, except tasks that were told to stop
+// and tasks that had already ended before the deployment.
 func (s *simulation) wantedTasks(svc *api.Service) []*api.Task {
 	return slices.DeleteFunc(slices.SortedFunc(s.Store.Read().TasksOf(svc.GetId()), model.ByCreation), func(t *api.Task) bool {
 		before, _ := s.Before.Tasks.Get(t.GetId())
