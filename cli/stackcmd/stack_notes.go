@@ -26,12 +26,6 @@ type noteMemory struct {
 	current []uint64
 }
 
-// Warn implements deployclient.Reporter.
-func (d *deployer) Warn(texts ...string) { d.Warn(texts...) }
-
-// Note implements deployclient.Reporter.
-func (d *deployer) Note(texts ...string) { d.Note(texts...) }
-
 // WarnOfFiles implements deployclient.Reporter. It leaves out what the last successful deploy has printed.
 func (d *deployer) WarnOfFiles(warnings []compose.Warning) {
 	printFileWarnings(d.App.Console, d.notes.newWarnings(warnings), output.FirstFew)
