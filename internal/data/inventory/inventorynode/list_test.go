@@ -24,6 +24,7 @@ import (
 	"skep/internal/engine/taskcontainer"
 	"skep/internal/images/keepertags"
 	"skep/internal/machine/diskspace/diskspacenode"
+	"skep/internal/machine/enginecheck"
 	"skep/internal/machine/engineevents"
 	"skep/internal/testing/fakeengine"
 )
@@ -73,6 +74,7 @@ func TestRoutineReportAsksTheEngineOnlyAfterAnEvent(t *testing.T) {
 	reporter := &Reporter{
 		Engine: engine, Listings: new(localengine.ListingCache), Kills: new(taskcontainer.MemoryKills), Folders: folders, Compose: compose, Images: images,
 		PausedByBackup: func() []string { return nil }, Log: log,
+		CheckAssumptions: new(enginecheck.Checker).Examine,
 	}
 	follower := &engineevents.Follower{
 		Engine: engine, Listings: reporter.Listings, Kills: reporter.Kills, Compose: compose, Images: images, Log: log,
