@@ -33,6 +33,8 @@ type document struct {
 	lines map[string]int
 	// interpolated holds the keys whose values used a variable.
 	interpolated map[string]bool
+	// templates holds the values that have a dollar sign as they are written, by key.
+	templates map[string]string
 	// respelled holds the keys of numbers that format differently from how they are written.
 	respelled map[string]bool
 	// rejected holds the keys whose values have an error.
@@ -46,7 +48,7 @@ type document struct {
 func (r *reader) newDocument(file string, env map[string]string) *document {
 	return &document{
 		reader: r, file: file, env: env, lines: map[string]int{}, gaps: map[string][]gap{}, variablesWithValue: map[string][]string{},
-		interpolated: map[string]bool{}, respelled: map[string]bool{}, rejected: map[string]bool{},
+		templates: map[string]string{}, interpolated: map[string]bool{}, respelled: map[string]bool{}, rejected: map[string]bool{},
 	}
 }
 

@@ -33,6 +33,8 @@ type keyRow struct {
 	warning string
 	// refusal is the cause in the error.
 	refusal string
+	// instead, if set, provides what to write in place of a refused key.
+	instead replacer
 	// sparesDeployed marks a key that 0.13.0 dropped with a warning. A deployed service keeps that warning.
 	sparesDeployed bool
 }
@@ -130,7 +132,7 @@ func (t *translator) decideFate(at place, value any) (stays bool) {
 	}
 	isSpared := row.sparesDeployed && t.mayBeDeployed(at.service)
 	if row.fate == refused && !isSpared && !t.options.IgnoreUnsupported {
-		t.unsupported(at.key, row.refusal)
+		t.refuse(at, row)
 	} else if row.fate == refused || !t.failed[at.key] { // an error, as for a needed address, replaces the warning
 		t.warnf(t.at(at.key), "ignored: %s", cmp.Or(row.warning, notSupported))
 	}

@@ -72,6 +72,7 @@ func (d *document) interpolate(text, key string) (any, error) {
 	d.reportUnset(text, key)
 	d.recordGap(key, text, out)
 	d.interpolated[key] = out != text
+	d.templates[key] = text
 	return out, nil
 }
 

@@ -34,7 +34,7 @@ func keyTable() []keyRow {
 		{keys: "name include services networks volumes secrets configs", fate: applied},
 		{in: "include.[]", keys: "path env_file project_directory", fate: applied},
 		{keys: "version models", fate: noEffect}, // a service that uses a model is refused
-		{keys: "jobs", fate: refused, refusal: "a stack has no triggered jobs", warning: "a stack has no triggered jobs"},
+		{keys: "jobs", fate: refused, refusal: "a stack has no triggered jobs", warning: "a stack has no triggered jobs", instead: replaceJobs},
 
 		// What a service runs
 		{in: service, keys: "image platform entrypoint command working_dir user group_add init tty stdin_open", fate: applied},
@@ -48,7 +48,7 @@ func keyTable() []keyRow {
 		{in: service + ".configs.[]", keys: fileKeys, fate: applied},
 		{in: service, keys: "develop attach", fate: noEffect},
 		{in: service, keys: "pull_policy pull_refresh_after annotations", fate: differs},
-		{in: service, keys: "pre_start", fate: refused, refusal: "a swarm runs no hooks"},
+		{in: service, keys: "pre_start", fate: refused, refusal: "a swarm runs no hooks", instead: replacePreStart},
 		{in: service, keys: "post_start", fate: refused, refusal: "a swarm runs no hooks, and has no equivalent of this one, " +
 			"but the entrypoint can run the command, or a one-shot service if it only prepares a volume"},
 		{in: service, keys: "pre_stop", fate: refused, refusal: "a swarm runs no hooks, and has no equivalent of this one, " +
@@ -105,7 +105,8 @@ func keyTable() []keyRow {
 		{in: mount, keys: "bind.recursive", values: "disabled readonly", fate: refused, sparesDeployed: true,
 			refusal: "the service could get more access to the mounts below that path, because Skep does not apply this option"},
 		{in: mount, keys: "bind.recursive", fate: differs, byDefault: "enabled"},
-		{in: service, keys: "volumes_from", fate: refused, refusal: "services can share only named volumes and folders", warning: declareVolume},
+		{in: service, keys: "volumes_from", fate: refused, instead: replaceVolumesFrom,
+			refusal: "services can share only named volumes and folders", warning: declareVolume},
 
 		// build
 		{in: service, keys: "build", fate: applied},

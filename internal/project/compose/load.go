@@ -43,6 +43,8 @@ type reader struct {
 
 	// model holds a project's files as compose-go has merged them, with the values of their variables.
 	model mapping
+	// lastFile is the file of a project that overrides all others.
+	lastFile string
 
 	documents    []*document // those that are merged, in that order
 	fileOrder    map[string]int

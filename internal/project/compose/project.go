@@ -56,6 +56,7 @@ func (r *reader) mergeProject(ctx context.Context) (*spec.Project, error) {
 			r.failFile(err)
 			continue
 		}
+		r.lastFile = file
 		details.ConfigFiles = append(details.ConfigFiles, spec.ConfigFile{Filename: file, Content: []byte(text)})
 	}
 	s := &scanner{reader: r, extended: map[string][]*document{}}

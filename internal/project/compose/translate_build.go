@@ -106,7 +106,7 @@ func (t *translator) buildOf(s spec.ServiceConfig, builds map[string]*Build) *Bu
 		}
 	}
 	b.Variables, b.Unset = t.argumentVariables(s.Name, args)
-	t.dropUnapplied(placeOfService(s.Name).below("build"), child(child(t.model, "services"), s.Name)["build"])
+	t.dropUnapplied(placeOfService(s.Name).below("build"), t.merged(s.Name)["build"])
 	for _, name := range sortedKeys(c.Labels) {
 		add("label", name+"="+c.Labels[name])
 	}
