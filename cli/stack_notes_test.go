@@ -46,8 +46,8 @@ services:
 		s.stack("deploy", "--compose").expect(t, command.ExitOK, notes...)
 		s.stack("plan", "--compose").lacks(t, "Warning", "!", "#")
 		s.deploy(strings.Replace(file, "image: web", "image: web:2", 1), "--compose").lacks(t, "Warning:", "Note:")
-		added := s.deploy(file+"    cpu_shares: 2\n", "--compose")
-		added.expect(t, command.ExitOK, "cpu_shares")
+		added := s.deploy(file+"    cpu_percent: 2\n", "--compose")
+		added.expect(t, command.ExitOK, "cpu_percent")
 		added.lacks(t, notes...)
 		s.ctl("stack", "config", "--compose", "-c", filepath.Join(s.dir, "stack.yml"), "app").
 			expect(t, command.ExitOK, notes[0], "NOT_5)", notes[1], notes[2])

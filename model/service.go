@@ -55,6 +55,9 @@ func CheckService(spec *api.ServiceSpec) error {
 	if err := state.CheckHostSettings(spec); err != nil {
 		return Errorf(Invalid, "%w", err)
 	}
+	if err := state.CheckLimits(spec); err != nil {
+		return Errorf(Invalid, "%w", err)
+	}
 	if err := checkDisconnectGrace(spec); err != nil {
 		return err
 	}

@@ -576,7 +576,11 @@ type ListClaimsResponse struct {
 	// Sorted by service.
 	Mounts []*ServiceMounts `protobuf:"bytes,2,rep,name=mounts,proto3" json:"mounts,omitempty"`
 	// With mounts_of_stack: where its single services run, or last ran.
-	Machines      []*ServiceMachine `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"`
+	Machines []*ServiceMachine `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"`
+	// With mounts_of_stack: the latest release to which every manager has been upgraded. It is 0 before release 14.
+	Release uint32 `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`
+	// With mounts_of_stack: the IDs of the engines that are not paired with a swarmd of release 14 or later.
+	OlderNodes    []string `protobuf:"bytes,5,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -628,6 +632,20 @@ func (x *ListClaimsResponse) GetMounts() []*ServiceMounts {
 func (x *ListClaimsResponse) GetMachines() []*ServiceMachine {
 	if x != nil {
 		return x.Machines
+	}
+	return nil
+}
+
+func (x *ListClaimsResponse) GetRelease() uint32 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
+func (x *ListClaimsResponse) GetOlderNodes() []string {
+	if x != nil {
+		return x.OlderNodes
 	}
 	return nil
 }
@@ -898,11 +916,14 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\";\n" +
 	"\x11ListClaimsRequest\x12&\n" +
-	"\x0fmounts_of_stack\x18\x01 \x01(\tR\rmountsOfStack\"\xa7\x01\n" +
+	"\x0fmounts_of_stack\x18\x01 \x01(\tR\rmountsOfStack\"\xe2\x01\n" +
 	"\x12ListClaimsResponse\x12,\n" +
 	"\x06claims\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\x06claims\x12.\n" +
 	"\x06mounts\x18\x02 \x03(\v2\x16.skep.v1.ServiceMountsR\x06mounts\x123\n" +
-	"\bmachines\x18\x03 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\"B\n" +
+	"\bmachines\x18\x03 \x03(\v2\x17.skep.v1.ServiceMachineR\bmachines\x12\x18\n" +
+	"\arelease\x18\x04 \x01(\rR\arelease\x12\x1f\n" +
+	"\volder_nodes\x18\x05 \x03(\tR\n" +
+	"olderNodes\"B\n" +
 	"\x14ReleaseClaimsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"I\n" +

@@ -78,7 +78,7 @@ func (x NodeHostReply_Client) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeHostReply_Client.Descriptor instead.
 func (NodeHostReply_Client) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{8, 0}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{9, 0}
 }
 
 // NodeHostRequest asks a paired swarmd for one step in the life of the tasks with host settings. Each can be repeated.
@@ -90,6 +90,7 @@ type NodeHostRequest struct {
 	//	*NodeHostRequest_Exchange
 	//	*NodeHostRequest_Start
 	//	*NodeHostRequest_Cleanup
+	//	*NodeHostRequest_Limit
 	//	*NodeHostRequest_RemoveNetworks
 	Step          isNodeHostRequest_Step `protobuf_oneof:"step"`
 	unknownFields protoimpl.UnknownFields
@@ -169,6 +170,15 @@ func (x *NodeHostRequest) GetCleanup() *HostCleanup {
 	return nil
 }
 
+func (x *NodeHostRequest) GetLimit() *ContainerLimits {
+	if x != nil {
+		if x, ok := x.Step.(*NodeHostRequest_Limit); ok {
+			return x.Limit
+		}
+	}
+	return nil
+}
+
 func (x *NodeHostRequest) GetRemoveNetworks() *NetworkRemoval {
 	if x != nil {
 		if x, ok := x.Step.(*NodeHostRequest_RemoveNetworks); ok {
@@ -198,6 +208,10 @@ type NodeHostRequest_Cleanup struct {
 	Cleanup *HostCleanup `protobuf:"bytes,4,opt,name=cleanup,proto3,oneof"`
 }
 
+type NodeHostRequest_Limit struct {
+	Limit *ContainerLimits `protobuf:"bytes,5,opt,name=limit,proto3,oneof"`
+}
+
 type NodeHostRequest_RemoveNetworks struct {
 	RemoveNetworks *NetworkRemoval `protobuf:"bytes,10,opt,name=remove_networks,json=removeNetworks,proto3,oneof"`
 }
@@ -209,6 +223,8 @@ func (*NodeHostRequest_Exchange) isNodeHostRequest_Step() {}
 func (*NodeHostRequest_Start) isNodeHostRequest_Step() {}
 
 func (*NodeHostRequest_Cleanup) isNodeHostRequest_Step() {}
+
+func (*NodeHostRequest_Limit) isNodeHostRequest_Step() {}
 
 func (*NodeHostRequest_RemoveNetworks) isNodeHostRequest_Step() {}
 
@@ -343,7 +359,9 @@ type ContainerExchange struct {
 	// The name of the container whose network it joins, if any. It then has no endpoints.
 	NetworkOf string `protobuf:"bytes,6,opt,name=network_of,json=networkOf,proto3" json:"network_of,omitempty"`
 	// The links on its local networks, such as "shop_db:db", which keep the names of its project from leading elsewhere.
-	Links         []string `protobuf:"bytes,7,rep,name=links,proto3" json:"links,omitempty"`
+	Links []string `protobuf:"bytes,7,rep,name=links,proto3" json:"links,omitempty"`
+	// The value of the label skep.limits, if the task has it.
+	Limits        string `protobuf:"bytes,8,opt,name=limits,proto3" json:"limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +445,76 @@ func (x *ContainerExchange) GetLinks() []string {
 	return nil
 }
 
+func (x *ContainerExchange) GetLimits() string {
+	if x != nil {
+		return x.Limits
+	}
+	return ""
+}
+
+// ContainerLimits updates the container that the engine has created for a task without host settings.
+type ContainerLimits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the task's container.
+	Name   string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	TaskId string `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// The value of the label skep.limits.
+	Limits        string `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContainerLimits) Reset() {
+	*x = ContainerLimits{}
+	mi := &file_api_skep_host_settings_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContainerLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContainerLimits) ProtoMessage() {}
+
+func (x *ContainerLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_host_settings_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContainerLimits.ProtoReflect.Descriptor instead.
+func (*ContainerLimits) Descriptor() ([]byte, []int) {
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ContainerLimits) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ContainerLimits) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *ContainerLimits) GetLimits() string {
+	if x != nil {
+		return x.Limits
+	}
+	return ""
+}
+
 // ContainerEndpoint connects a container to a network of the swarm.
 type ContainerEndpoint struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -443,7 +531,7 @@ type ContainerEndpoint struct {
 
 func (x *ContainerEndpoint) Reset() {
 	*x = ContainerEndpoint{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[4]
+	mi := &file_api_skep_host_settings_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +543,7 @@ func (x *ContainerEndpoint) String() string {
 func (*ContainerEndpoint) ProtoMessage() {}
 
 func (x *ContainerEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[4]
+	mi := &file_api_skep_host_settings_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +556,7 @@ func (x *ContainerEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerEndpoint.ProtoReflect.Descriptor instead.
 func (*ContainerEndpoint) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ContainerEndpoint) GetNetworkId() string {
@@ -528,7 +616,7 @@ type ContainerFile struct {
 
 func (x *ContainerFile) Reset() {
 	*x = ContainerFile{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[5]
+	mi := &file_api_skep_host_settings_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +628,7 @@ func (x *ContainerFile) String() string {
 func (*ContainerFile) ProtoMessage() {}
 
 func (x *ContainerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[5]
+	mi := &file_api_skep_host_settings_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +641,7 @@ func (x *ContainerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerFile.ProtoReflect.Descriptor instead.
 func (*ContainerFile) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ContainerFile) GetTarget() string {
@@ -605,7 +693,7 @@ type ClientStart struct {
 
 func (x *ClientStart) Reset() {
 	*x = ClientStart{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[6]
+	mi := &file_api_skep_host_settings_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +705,7 @@ func (x *ClientStart) String() string {
 func (*ClientStart) ProtoMessage() {}
 
 func (x *ClientStart) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[6]
+	mi := &file_api_skep_host_settings_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +718,7 @@ func (x *ClientStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientStart.ProtoReflect.Descriptor instead.
 func (*ClientStart) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClientStart) GetName() string {
@@ -666,7 +754,7 @@ type HostCleanup struct {
 
 func (x *HostCleanup) Reset() {
 	*x = HostCleanup{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[7]
+	mi := &file_api_skep_host_settings_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +766,7 @@ func (x *HostCleanup) String() string {
 func (*HostCleanup) ProtoMessage() {}
 
 func (x *HostCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[7]
+	mi := &file_api_skep_host_settings_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +779,7 @@ func (x *HostCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostCleanup.ProtoReflect.Descriptor instead.
 func (*HostCleanup) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HostCleanup) GetLive() []string {
@@ -717,7 +805,7 @@ type NodeHostReply struct {
 	Client      NodeHostReply_Client `protobuf:"varint,2,opt,name=client,proto3,enum=skep.v1.NodeHostReply_Client" json:"client,omitempty"`
 	ContainerId string               `protobuf:"bytes,3,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
 	ExitCode    int32                `protobuf:"varint,4,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
-	// For an exchange or a start: why the engine has refused it. A repeat would not help.
+	// For an exchange, a limit or a start: why the engine has refused it. A repeat would not help.
 	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// For a survey: the requested networks that exist. For a removal: those that stay.
 	Networks        []*LocalNetwork `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`
@@ -732,7 +820,7 @@ type NodeHostReply struct {
 
 func (x *NodeHostReply) Reset() {
 	*x = NodeHostReply{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[8]
+	mi := &file_api_skep_host_settings_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +832,7 @@ func (x *NodeHostReply) String() string {
 func (*NodeHostReply) ProtoMessage() {}
 
 func (x *NodeHostReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[8]
+	mi := &file_api_skep_host_settings_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +845,7 @@ func (x *NodeHostReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHostReply.ProtoReflect.Descriptor instead.
 func (*NodeHostReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeHostReply) GetLacking() []string {
@@ -842,7 +930,7 @@ type PortHolder struct {
 
 func (x *PortHolder) Reset() {
 	*x = PortHolder{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[9]
+	mi := &file_api_skep_host_settings_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +942,7 @@ func (x *PortHolder) String() string {
 func (*PortHolder) ProtoMessage() {}
 
 func (x *PortHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[9]
+	mi := &file_api_skep_host_settings_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +955,7 @@ func (x *PortHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortHolder.ProtoReflect.Descriptor instead.
 func (*PortHolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PortHolder) GetAddress() string {
@@ -928,7 +1016,7 @@ type NodeNeeds struct {
 
 func (x *NodeNeeds) Reset() {
 	*x = NodeNeeds{}
-	mi := &file_api_skep_host_settings_proto_msgTypes[10]
+	mi := &file_api_skep_host_settings_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1028,7 @@ func (x *NodeNeeds) String() string {
 func (*NodeNeeds) ProtoMessage() {}
 
 func (x *NodeNeeds) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_host_settings_proto_msgTypes[10]
+	mi := &file_api_skep_host_settings_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1041,7 @@ func (x *NodeNeeds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNeeds.ProtoReflect.Descriptor instead.
 func (*NodeNeeds) Descriptor() ([]byte, []int) {
-	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_host_settings_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodeNeeds) GetNodeId() string {
@@ -995,12 +1083,13 @@ var File_api_skep_host_settings_proto protoreflect.FileDescriptor
 
 const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/skep/host_settings.proto\x12\askep.v1\x1a\x1dapi/skep/local_networks.proto\"\xa6\x02\n" +
+	"\x1capi/skep/host_settings.proto\x12\askep.v1\x1a\x1dapi/skep/local_networks.proto\"\xd8\x02\n" +
 	"\x0fNodeHostRequest\x12-\n" +
 	"\x06survey\x18\x01 \x01(\v2\x13.skep.v1.HostSurveyH\x00R\x06survey\x128\n" +
 	"\bexchange\x18\x02 \x01(\v2\x1a.skep.v1.ContainerExchangeH\x00R\bexchange\x12,\n" +
 	"\x05start\x18\x03 \x01(\v2\x14.skep.v1.ClientStartH\x00R\x05start\x120\n" +
-	"\acleanup\x18\x04 \x01(\v2\x14.skep.v1.HostCleanupH\x00R\acleanup\x12B\n" +
+	"\acleanup\x18\x04 \x01(\v2\x14.skep.v1.HostCleanupH\x00R\acleanup\x120\n" +
+	"\x05limit\x18\x05 \x01(\v2\x18.skep.v1.ContainerLimitsH\x00R\x05limit\x12B\n" +
 	"\x0fremove_networks\x18\n" +
 	" \x01(\v2\x17.skep.v1.NetworkRemovalH\x00R\x0eremoveNetworksB\x06\n" +
 	"\x04step\"U\n" +
@@ -1011,7 +1100,7 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\x05ports\x18\x8c\x01 \x03(\rR\x05ports\"P\n" +
 	"\x0eNetworkRemoval\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12(\n" +
-	"\x10used_by_services\x18\x02 \x03(\tR\x0eusedByServices\"\xf9\x01\n" +
+	"\x10used_by_services\x18\x02 \x03(\tR\x0eusedByServices\"\x91\x02\n" +
 	"\x11ContainerExchange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1a\n" +
@@ -1020,7 +1109,12 @@ const file_api_skep_host_settings_proto_rawDesc = "" +
 	"\x05files\x18\x05 \x03(\v2\x16.skep.v1.ContainerFileR\x05files\x12\x1d\n" +
 	"\n" +
 	"network_of\x18\x06 \x01(\tR\tnetworkOf\x12\x14\n" +
-	"\x05links\x18\a \x03(\tR\x05links\"\xcd\x02\n" +
+	"\x05links\x18\a \x03(\tR\x05links\x12\x16\n" +
+	"\x06limits\x18\b \x01(\tR\x06limits\"V\n" +
+	"\x0fContainerLimits\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
+	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x16\n" +
+	"\x06limits\x18\x03 \x01(\tR\x06limits\"\xcd\x02\n" +
 	"\x11ContainerEndpoint\x12\x1d\n" +
 	"\n" +
 	"network_id\x18\x01 \x01(\tR\tnetworkId\x12!\n" +
@@ -1092,41 +1186,43 @@ func file_api_skep_host_settings_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_host_settings_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_host_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_skep_host_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_api_skep_host_settings_proto_goTypes = []any{
 	(NodeHostReply_Client)(0), // 0: skep.v1.NodeHostReply.Client
 	(*NodeHostRequest)(nil),   // 1: skep.v1.NodeHostRequest
 	(*HostSurvey)(nil),        // 2: skep.v1.HostSurvey
 	(*NetworkRemoval)(nil),    // 3: skep.v1.NetworkRemoval
 	(*ContainerExchange)(nil), // 4: skep.v1.ContainerExchange
-	(*ContainerEndpoint)(nil), // 5: skep.v1.ContainerEndpoint
-	(*ContainerFile)(nil),     // 6: skep.v1.ContainerFile
-	(*ClientStart)(nil),       // 7: skep.v1.ClientStart
-	(*HostCleanup)(nil),       // 8: skep.v1.HostCleanup
-	(*NodeHostReply)(nil),     // 9: skep.v1.NodeHostReply
-	(*PortHolder)(nil),        // 10: skep.v1.PortHolder
-	(*NodeNeeds)(nil),         // 11: skep.v1.NodeNeeds
-	nil,                       // 12: skep.v1.ContainerEndpoint.DriverOptionsEntry
-	(*LocalNetwork)(nil),      // 13: skep.v1.LocalNetwork
+	(*ContainerLimits)(nil),   // 5: skep.v1.ContainerLimits
+	(*ContainerEndpoint)(nil), // 6: skep.v1.ContainerEndpoint
+	(*ContainerFile)(nil),     // 7: skep.v1.ContainerFile
+	(*ClientStart)(nil),       // 8: skep.v1.ClientStart
+	(*HostCleanup)(nil),       // 9: skep.v1.HostCleanup
+	(*NodeHostReply)(nil),     // 10: skep.v1.NodeHostReply
+	(*PortHolder)(nil),        // 11: skep.v1.PortHolder
+	(*NodeNeeds)(nil),         // 12: skep.v1.NodeNeeds
+	nil,                       // 13: skep.v1.ContainerEndpoint.DriverOptionsEntry
+	(*LocalNetwork)(nil),      // 14: skep.v1.LocalNetwork
 }
 var file_api_skep_host_settings_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.NodeHostRequest.survey:type_name -> skep.v1.HostSurvey
 	4,  // 1: skep.v1.NodeHostRequest.exchange:type_name -> skep.v1.ContainerExchange
-	7,  // 2: skep.v1.NodeHostRequest.start:type_name -> skep.v1.ClientStart
-	8,  // 3: skep.v1.NodeHostRequest.cleanup:type_name -> skep.v1.HostCleanup
-	3,  // 4: skep.v1.NodeHostRequest.remove_networks:type_name -> skep.v1.NetworkRemoval
-	5,  // 5: skep.v1.ContainerExchange.endpoints:type_name -> skep.v1.ContainerEndpoint
-	6,  // 6: skep.v1.ContainerExchange.files:type_name -> skep.v1.ContainerFile
-	12, // 7: skep.v1.ContainerEndpoint.driver_options:type_name -> skep.v1.ContainerEndpoint.DriverOptionsEntry
-	0,  // 8: skep.v1.NodeHostReply.client:type_name -> skep.v1.NodeHostReply.Client
-	13, // 9: skep.v1.NodeHostReply.networks:type_name -> skep.v1.LocalNetwork
-	13, // 10: skep.v1.NodeHostReply.removed_networks:type_name -> skep.v1.LocalNetwork
-	10, // 11: skep.v1.NodeHostReply.port_holders:type_name -> skep.v1.PortHolder
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	8,  // 2: skep.v1.NodeHostRequest.start:type_name -> skep.v1.ClientStart
+	9,  // 3: skep.v1.NodeHostRequest.cleanup:type_name -> skep.v1.HostCleanup
+	5,  // 4: skep.v1.NodeHostRequest.limit:type_name -> skep.v1.ContainerLimits
+	3,  // 5: skep.v1.NodeHostRequest.remove_networks:type_name -> skep.v1.NetworkRemoval
+	6,  // 6: skep.v1.ContainerExchange.endpoints:type_name -> skep.v1.ContainerEndpoint
+	7,  // 7: skep.v1.ContainerExchange.files:type_name -> skep.v1.ContainerFile
+	13, // 8: skep.v1.ContainerEndpoint.driver_options:type_name -> skep.v1.ContainerEndpoint.DriverOptionsEntry
+	0,  // 9: skep.v1.NodeHostReply.client:type_name -> skep.v1.NodeHostReply.Client
+	14, // 10: skep.v1.NodeHostReply.networks:type_name -> skep.v1.LocalNetwork
+	14, // 11: skep.v1.NodeHostReply.removed_networks:type_name -> skep.v1.LocalNetwork
+	11, // 12: skep.v1.NodeHostReply.port_holders:type_name -> skep.v1.PortHolder
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_host_settings_proto_init() }
@@ -1140,6 +1236,7 @@ func file_api_skep_host_settings_proto_init() {
 		(*NodeHostRequest_Exchange)(nil),
 		(*NodeHostRequest_Start)(nil),
 		(*NodeHostRequest_Cleanup)(nil),
+		(*NodeHostRequest_Limit)(nil),
 		(*NodeHostRequest_RemoveNetworks)(nil),
 	}
 	type x struct{}
@@ -1148,7 +1245,7 @@ func file_api_skep_host_settings_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_host_settings_proto_rawDesc), len(file_api_skep_host_settings_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1239,6 +1239,8 @@ type StackService struct {
 	Mounts *ServiceMounts `protobuf:"bytes,50,opt,name=mounts,proto3" json:"mounts,omitempty"`
 	// The spec has exactly the host settings that the files of a project ask for. Otherwise it may have none.
 	HostSettingsComplete bool `protobuf:"varint,60,opt,name=host_settings_complete,json=hostSettingsComplete,proto3" json:"host_settings_complete,omitempty"`
+	// The limits of a project's service, as in the label skep.limits. The leader moves those that apply into spec.
+	Limits string `protobuf:"bytes,61,opt,name=limits,proto3" json:"limits,omitempty"`
 	// Unset if the user has asked for a certain image, or the newest. The leader does not store it.
 	KeptImage *KeptImage `protobuf:"bytes,95,opt,name=kept_image,json=keptImage,proto3" json:"kept_image,omitempty"`
 	// For a project's service on a local network: the targets of its entries in ports that spec neither publishes nor
@@ -1400,6 +1402,13 @@ func (x *StackService) GetHostSettingsComplete() bool {
 		return x.HostSettingsComplete
 	}
 	return false
+}
+
+func (x *StackService) GetLimits() string {
+	if x != nil {
+		return x.Limits
+	}
+	return ""
 }
 
 func (x *StackService) GetKeptImage() *KeptImage {
@@ -2895,7 +2904,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
 	"\brestores\x18\x03 \x01(\x04R\brestores\x12\x12\n" +
-	"\x04idle\x18\x04 \x01(\bR\x04idle\"\xc5\t\n" +
+	"\x04idle\x18\x04 \x01(\bR\x04idle\"\xdd\t\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -2914,7 +2923,8 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +
 	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\x12.\n" +
 	"\x06mounts\x182 \x01(\v2\x16.skep.v1.ServiceMountsR\x06mounts\x124\n" +
-	"\x16host_settings_complete\x18< \x01(\bR\x14hostSettingsComplete\x121\n" +
+	"\x16host_settings_complete\x18< \x01(\bR\x14hostSettingsComplete\x12\x16\n" +
+	"\x06limits\x18= \x01(\tR\x06limits\x121\n" +
 	"\n" +
 	"kept_image\x18_ \x01(\v2\x12.skep.v1.KeptImageR\tkeptImage\x120\n" +
 	"\x13unpublished_targets\x18\x8c\x01 \x03(\tR\x12unpublishedTargets\x12&\n" +

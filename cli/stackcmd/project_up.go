@@ -189,7 +189,9 @@ func (d *deployer) loadProject(ctx context.Context, flags upFlags, services []st
 		return nil, err
 	}
 	flags.project.applyTo(&flags.load, services)
-	return d.load(ctx, deployclient.LoadOptions{Options: flags.load.options([]string{flags.project.Name}), NodeID: node})
+	options := flags.load.options([]string{flags.project.Name})
+	options.Recreate = flags.scope.Recreate
+	return d.load(ctx, deployclient.LoadOptions{Options: options, NodeID: node})
 }
 
 // findRequestedNode returns the ID of the node that --node names, or "" without that flag.

@@ -67,3 +67,29 @@ func TestAShippedImageDoesNotMoveToANodeThatCannotPullIt(t *testing.T) {
 		t.Errorf("got the obstacles %q", obstacles)
 	}
 }
+
+func TestAServiceDoesNotMoveToANodeWithoutItsCPUs(t *testing.T) {
+	t.Parallel()
+	for cpus, isRefused := range map[string]bool{"0-1": false, "4-7": true} {
+		swarm := backuptest.New(t, "db a data")
+		swarm.EditNode("b", func(n *api.Node) {
+			record := pair.RecordOf(n)
+			record.Needs.Met = state.NeedSetOf([]state.Need{state.NeedSwarmd, state.NeedLimits, state.NeedCPUs + "0-1"})
+			n.Spec = pair.WithRecord(n, record).Spec
+		})
+		swarm.Do(func(tx *store.Tx) error {
+			svc, _ := tx.Services.Get("db")
+			svc = proto.CloneOf(svc)
+			state.SetLimits(svc.Spec.Task.GetContainer(), state.Limits{CPUSet: cpus})
+			return tx.Update(svc)
+		})
+		plan, err := makePlan(t.Context(), swarm.Store.Read(), means{nodes: oneVolume{}}, &skep.PlanVolumeMovesRequest{Volume: "data", To: "b"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		obstacles := strings.Join(plan.Obstacles, "\n")
+		if strings.Contains(obstacles, "lacks the CPUs 4-7, which service db needs") != isRefused || (obstacles != "") != isRefused {
+			t.Errorf("%s: got the obstacles %q", cpus, obstacles)
+		}
+	}
+}

@@ -34,6 +34,7 @@ func (h HostSettings) Cause() string {
 	plain := HostSettings{
 		Devices: h.Devices, DeviceCgroupRules: h.DeviceCgroupRules, GPUs: h.GPUs, ReservedDevices: h.ReservedDevices,
 		Runtime: h.Runtime, Privileged: h.Privileged, PID: h.PID, IPC: h.IPC, UTS: h.UTS, UsernsMode: h.UsernsMode, Cgroup: h.Cgroup,
+		ContainerOptions: h.ContainerOptions, DeviceLimits: h.DeviceLimits,
 	}
 	if keys := slices.Sorted(maps.Keys(plain.ByComposeKey())); len(keys) > 0 {
 		clauses = append(clauses, "uses "+strings.Join(keys, " and "))

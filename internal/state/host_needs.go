@@ -8,7 +8,7 @@ import (
 	"skep/api"
 )
 
-// Need is something that a machine must have for a task with host settings, such as "device /dev/fuse".
+// Need is something that a machine must have for a task with host settings or limits, such as "device /dev/fuse".
 type Need string
 
 // NeedSwarmd is met by every swarmd that answers a survey.
@@ -20,6 +20,16 @@ const NeedLocalNetworks Need = "an upgrade of swarmd for local networks"
 // NeedUnconfinedPaths is met by a swarmd that knows [UnconfinedPathsOption].
 const NeedUnconfinedPaths Need = "an upgrade of swarmd for " + UnconfinedPathsOption
 
+// NeedLimits is met by a swarmd that knows [Limits] and [ContainerOptions].
+const NeedLimits Need = "an upgrade of swarmd for limits and container options"
+
+// The needs that an engine meets by the version of its API.
+const (
+	// NeedDeviceUpdate is met by an engine that can add the limits of single block devices to a created container.
+	NeedDeviceUpdate Need = "Docker 29.6 or later for the limits of a device"
+	NeedUmask        Need = "Docker 29.8 or later for umask"
+)
+
 // The other needs consist of one of these and a name.
 const (
 	NeedDevice  = "device "
@@ -27,6 +37,9 @@ const (
 	NeedDriver  = "the container toolkit for "
 	NeedRuntime = "runtime "
 	NeedAddress = "address "
+
+	NeedCPUs        = "the CPUs "
+	NeedBlockDevice = "block device "
 
 	NeedNetwork   = "network "
 	NeedInterface = "the network interface "
@@ -64,6 +77,12 @@ func (h HostSettings) Needs() []Need {
 	if h.UnconfinedPaths {
 		needs = append(needs, NeedUnconfinedPaths)
 	}
+	if len(h.OptionKeys()) > 0 || h.DeviceLimits {
+		needs = append(needs, NeedLimits)
+	}
+	if h.Umask != nil {
+		needs = append(needs, NeedUmask)
+	}
 	for _, p := range h.Ports {
 		if p.Address != "::" { // it stands for every IPv6 address
 			add(NeedAddress, p.Address)
@@ -76,12 +95,20 @@ func (h HostSettings) Needs() []Need {
 	return slices.Compact(needs)
 }
 
-// NeedsOf returns the needs of a task, or nil if it has no host settings.
+// NeedsOf returns the needs of a task, sorted, or nil if it has neither host settings nor limits.
 func NeedsOf(spec *api.TaskSpec) []Need {
-	if !HasHostSettings(spec) {
+	if !PreparedBySwarmd(spec) {
 		return nil
 	}
-	return HostSettingsOf(spec).Needs()
+	needs := HostSettingsOf(spec).Needs()
+	if HasLimits(spec) {
+		limits := LimitsOf(spec)
+		for _, key := range limits.Keys() {
+			needs = append(needs, limits.NeedsOfKey(key, HasHostSettings(spec))...)
+		}
+	}
+	slices.Sort(needs)
+	return slices.Compact(needs)
 }
 
 // NeedsText lists needs in a sentence.

@@ -40,6 +40,10 @@ type HostSettings struct {
 	// Expose holds ports such as 80, 53/udp or 8000-8010, among which Traefik's docker provider chooses.
 	Expose []string `json:"expose,omitempty"`
 
+	ContainerOptions
+	// DeviceLimits is set if the container is recreated for the [Limits] of single block devices. See [NeedDeviceUpdate].
+	DeviceLimits bool `json:"device_limits,omitempty"`
+
 	// NetworkOf is the name of the service whose network this one joins. That is the owner, and this is its client.
 	NetworkOf string `json:"network_of,omitempty"`
 	// AfterHealthy makes a client wait for the health check of its owner.
@@ -121,6 +125,9 @@ var deviceRule = regexp.MustCompile(`^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$`)
 
 // Check validates the values that Skep itself interprets, or that the engine rejects only after the old task has stopped.
 func (h HostSettings) Check() error {
+	if h.Umask != nil && *h.Umask > MaxUmask {
+		return errors.New("its umask " + UmaskFault)
+	}
 	for _, d := range h.Devices {
 		if !d.IsCDI() && (!path.IsAbs(d.Source) || !path.IsAbs(d.Target)) {
 			return fmt.Errorf("device %.80q needs absolute paths, such as /dev/dri, or a CDI name, such as nvidia.com/gpu=all", d.Source)
@@ -235,6 +242,10 @@ func (h HostSettings) ByComposeKey() map[string]string {
 	}
 	for _, n := range h.Networks {
 		n.addFields(fields)
+	}
+	maps.Copy(fields, h.fields())
+	if h.DeviceLimits {
+		fields["blkio_config"] = "host setting"
 	}
 	if h.Privileged {
 		fields["privileged"] = "true"

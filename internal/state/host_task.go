@@ -2,6 +2,10 @@ package state
 
 import "skep/api"
 
+// PreparedBySwarmd reports whether swarmd has to act on a task's container before its start. A task with only [Limits]
+// takes the same steps as one with host settings, but its container is updated and not recreated.
+func PreparedBySwarmd(spec *api.TaskSpec) bool { return HasHostSettings(spec) || HasLimits(spec) }
+
 // AwaitingHostSettings is the status message of a task with host settings whose engine has created its placeholder. The
 // task stays PREPARING until swarmd has recreated that, so READY means for every task that it can start at once.
 const AwaitingHostSettings = "waiting for swarmd to apply its host settings"
@@ -11,9 +15,9 @@ func AwaitsHostSettings(t *api.Task) bool {
 	return t.GetStatus().GetState() == api.TaskState_PREPARING && t.GetStatus().GetMessage() == AwaitingHostSettings
 }
 
-// BlockedByHostSettings reports whether t has host settings, and its engine must not start it yet.
+// BlockedByHostSettings reports whether t has host settings or limits, and its engine must not start it yet.
 func BlockedByHostSettings(t *api.Task) bool {
-	return HasHostSettings(t.GetSpec()) && label(t, HostAppliedLabel) == ""
+	return PreparedBySwarmd(t.GetSpec()) && label(t, HostAppliedLabel) == ""
 }
 
 // BlockedOnHost reports whether such a task lacks something, which the error in its status names.

@@ -32,7 +32,7 @@ const (
 	OwnNamesLabel      = "skep.own-names"     // the entries of /etc/hosts for the names of its service
 	LiveFilesLabel     = "skep.live-files"    // the files of its node that it mounts in place of their copies
 	LinksLabel         = "skep.links"         // the names of its project that it must not look up on its local networks
-	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings
+	HostAppliedLabel   = "skep.host-applied"  // present once its engine may start a task with host settings or limits
 	NetworkOwnerLabel  = "skep.network-owner" // the task whose network it has joined
 	KeptFilesLabel     = "skep.kept-files"    // whether its container has the files of the last one
 	AttachedForLabel   = "skep.attached-for"  // on an attachment: the task whose address it has
@@ -133,6 +133,8 @@ const (
 	LoopbackPortsLabel = "skep.loopback.ports"
 	// HostSettingsLabel is the container label that holds the [HostSettings] of a project's service.
 	HostSettingsLabel = "skep.host-settings"
+	// LimitsLabel is the container label that holds the [Limits] of a project's service.
+	LimitsLabel = "skep.limits"
 	// OneOffLabel marks a job that "service run" created. It holds the name of the service that was copied.
 	OneOffLabel = "skep.one-off"
 	// HeldLabel is "true" on a one-off job until its caller is attached to its task. The task and its
@@ -208,7 +210,7 @@ func LabelsOn(object Object) []string {
 			SuppliedDNSRRLabel, NamesIngressLabel,
 		}
 	case OnContainer:
-		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel, DefaultPortsLabel}
+		return []string{ReadSocketLabel, HeldLabel, LoopbackPortsLabel, HostSettingsLabel, LimitsLabel, DefaultPortsLabel}
 	case OnNode:
 		return []string{
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,

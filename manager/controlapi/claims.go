@@ -6,9 +6,13 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/access/featuregate"
 	"skep/internal/data/claims"
 	"skep/internal/data/mounts"
 	"skep/internal/project/placement"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
 )
@@ -29,8 +33,22 @@ func (v *volumeClaims) ListClaims(_ context.Context, r *skep.ListClaimsRequest) 
 	if stack := r.GetMountsOfStack(); stack != "" {
 		response.Mounts = mounts.List(s, stack, response.Claims)
 		response.Machines = placement.New(s, claims.NewIndex(s)).Machines(stack)
+		response.Release = uint32(featuregate.RecordedRelease(s))
+		response.OlderNodes = olderNodes(s)
 	}
 	return response, nil
+}
+
+// olderNodes returns the IDs of the engines that have no swarmd which knows [state.Limits].
+func olderNodes(s *store.Snapshot) (ids []string) {
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		release := version.ReleaseOf(m.Swarmd.GetDescription().GetEngine().GetEngineVersion())
+		isCurrent := m.Paired() && release >= state.LimitsRelease
+		if !isCurrent && model.HasRuntime(m.Engine, model.RuntimeContainer) {
+			ids = append(ids, m.Engine.GetId())
+		}
+	}
+	return ids
 }
 
 // ReleaseClaims deletes the unused claims to a volume on one node, in as many transactions as it takes.

@@ -68,6 +68,10 @@ func TestEventsLikeCompose(t *testing.T) {
 	places := map[string][]string{"manager": {"--socket", filepath.Join(home, ".skep/swarmd.sock")}, "laptop": {"--context", "laptop"}}
 	var projects sync.WaitGroup // they mostly wait, so -parallel need not limit them
 	for _, archive := range must(filepath.Glob("testdata/events/*.txtar")) {
+		if filepath.Base(archive) == "newest_keys.txtar" && !hasNewestKeys(t) {
+			t.Log("umask and use_service_name_alias are not compared, because docker-compose or the engine is too old for them")
+			continue
+		}
 		for place, flags := range places {
 			name := strings.TrimSuffix(filepath.Base(archive), ".txtar") + "-" + place
 			projects.Go(func() {
@@ -88,10 +92,17 @@ func TestEventsLikeCompose(t *testing.T) {
 	projects.Wait()
 }
 
+// hasNewestKeys reports whether docker-compose and the engines know the keys in newest_keys.txtar.
+func hasNewestKeys(t *testing.T) bool {
+	config := exec.CommandContext(t.Context(), "docker-compose", "-p", "probe", "-f", "-", "config", "--quiet")
+	config.Stdin = strings.NewReader("services: {a: {image: a, umask: 0, networks: {default: {use_service_name_alias: false}}}}")
+	return engineIsAtLeast(29, 8) && config.Run() == nil
+}
+
 // publishEventImages provides two versions of the images app and db. Only db declares a volume. Their command runs until
 // it is stopped, and fails on SIGUSR1.
 func publishEventImages(engines []*Engine) error {
-	layer, err := layerOf("sh", "cat", "cksum", "env", "find", "sleep", "tr")
+	layer, err := layerOf("sh", "cat", "cksum", "env", "find", "getent", "sleep", "tr")
 	if err != nil {
 		return err
 	}
@@ -206,6 +217,9 @@ func (p *comparedProject) play(number int, event projectEvent) {
 func (p *comparedProject) excuses(outcome deployOutcome, d viewDifference) bool {
 	if outcome.refused || slices.Contains(p.known, d) {
 		return true
+	}
+	if d.isSetting() && d.compose != "" && d.skep != "" { // a warning that the key is ignored is no excuse
+		return false
 	}
 	service := regexp.MustCompile(`(` + p.skep.name + `_|services\.)` + d.service + `\b`)
 	return slices.ContainsFunc(outcome.announced, service.MatchString)

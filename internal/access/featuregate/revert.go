@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -201,6 +202,16 @@ func hostSettingsServices(s *store.Snapshot) []string {
 	for service := range s.Services.All() {
 		if state.HasHostSettings(service.GetSpec().GetTask()) {
 			found = append(found, "service "+store.NameOf(service)+", which has devices or other host settings")
+		}
+	}
+	return found
+}
+
+func servicesWithLimits(s *store.Snapshot) []string {
+	var found []string
+	for service := range s.Services.All() {
+		if keys := state.LimitsOf(service.GetSpec().GetTask()).Keys(); len(keys) > 0 {
+			found = append(found, "service "+store.NameOf(service)+", which has "+strings.Join(keys, " and "))
 		}
 	}
 	return found

@@ -604,6 +604,20 @@ func membership() []Feature {
 		Because:   "Docker managers cannot start such a service",
 		Trial:     RefusedInTrial, Revert: IgnoredByDocker, // as a host setting, it blocks a revert
 	}, {
+		Name: "cpuset and other limits", Plural: true,
+		Labels:    []string{state.LimitsLabel},
+		Requested: func(r proto.Message) bool { return state.HasLimits(serviceSpecOf(r).GetTask()) },
+		Stored:    servicesWithLimits,
+		Because:   "Docker managers would start such a service without them",
+		Trial:     RefusedInTrial, Revert: BlocksRevert, Since: state.LimitsRelease,
+	}, {
+		Name: "umask and other container options", Plural: true,
+		Requested: func(r proto.Message) bool {
+			return len(state.HostSettingsOf(serviceSpecOf(r).GetTask()).OptionKeys()) > 0
+		},
+		Because: "Docker managers cannot start such a service",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Since: state.LimitsRelease, // as host settings, they block a revert
+	}, {
 		Name:   "the start of a task with host settings", // these exist only for a service with them
 		Labels: []string{state.HostAppliedLabel, state.NetworkOwnerLabel, state.AttachedForLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker,

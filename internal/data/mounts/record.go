@@ -25,6 +25,12 @@ type Record struct {
 	SeveralMachines bool
 	// NodesByName holds the IDs of the nodes by their host names. A name that several nodes have has none.
 	NodesByName map[string]string
+	// Nodes holds those of the swarm. OlderNodes holds those whose engine has no swarmd that knows [state.Limits].
+	Nodes, OlderNodes []*api.Node
+	// AwaitsUpgrade is set while a manager may not know [state.Limits].
+	AwaitsUpgrade bool
+	// Restricted is set if the user is no admin.
+	Restricted bool
 	// Requested is the ID of the node that the user wants for a new project, or "".
 	Requested string
 	// Machines holds the IDs of the usable nodes on which the project's single services run, or last ran.

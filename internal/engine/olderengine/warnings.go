@@ -43,6 +43,12 @@ func predates(n *api.Node, major, minor int) bool {
 	return ownMajor >= oldestSwarm && slices.Compare([]int{ownMajor, ownMinor}, []int{major, minor}) < 0
 }
 
+// UpdatesDeviceLimits reports whether the engine of n can add the limits of single block devices to a created container.
+func UpdatesDeviceLimits(n *api.Node) bool { return !predates(n, 29, 6) }
+
+// IgnoresUmask reports whether the engine of n has no setting for a container's umask.
+func IgnoresUmask(n *api.Node) bool { return predates(n, 29, 8) }
+
 // Lacking returns the sorted hostnames of the engines that may get the task and predate the major version.
 func Lacking(major int, nodes []*api.Node, task *api.TaskSpec) []string {
 	return lacking(major, 0, nodes, task)

@@ -106,7 +106,7 @@ func adaptContainer(c *api.ContainerSpec, r *skep.RunRequest, replica *api.Task)
 		c.Args = r.GetArgv()
 	}
 	c.Env = withVariables(c.GetEnv(), r.GetEnv())
-	c.Labels = only(c.GetLabels(), model.StackLabel)
+	c.Labels = only(c.GetLabels(), model.StackLabel, state.LimitsLabel)
 	c.Healthcheck = &api.HealthConfig{Test: []string{"NONE"}} // also disables the image's
 	c.Hostname = ""                                           // newer engines resolve it like an alias
 	c.Tty, c.OpenStdin = false, false

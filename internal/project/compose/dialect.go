@@ -59,6 +59,7 @@ type serviceExtras struct {
 
 	host                state.HostSettings
 	droppedHostSettings bool
+	limits              state.Limits
 
 	emptyFolders  []string
 	shrunk        []shrunkFolder

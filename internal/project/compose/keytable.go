@@ -59,14 +59,14 @@ func keyTable() []keyRow {
 		// Its limits
 		{in: service, keys: "cpus mem_limit mem_reservation pids_limit shm_size oom_score_adj", fate: applied},
 		{in: service, keys: "ulimits ulimits.*.soft ulimits.*.hard", fate: applied},
-		{in: service, keys: "cpu_shares cpu_quota cpu_period", fate: differs, warning: useResources},
-		{in: service, keys: "cpuset memswap_limit storage_opt oom_kill_disable", fate: differs},
-		{in: service, keys: "blkio_config blkio_config.weight", fate: differs},
-		{in: service + ".blkio_config", keys: "weight_device weight_device.[].path weight_device.[].weight", fate: differs},
+		{in: service, keys: "cpu_shares cpu_quota cpu_period", fate: applied},
+		{in: service, keys: "cpuset memswap_limit storage_opt oom_kill_disable", fate: applied},
+		{in: service, keys: "blkio_config blkio_config.weight", fate: applied},
+		{in: service + ".blkio_config", keys: "weight_device weight_device.[].path weight_device.[].weight", fate: applied},
 		{in: service + ".blkio_config", keys: "device_read_bps device_read_bps.[].path device_read_bps.[].rate " +
 			"device_write_bps device_write_bps.[].path device_write_bps.[].rate " +
 			"device_read_iops device_read_iops.[].path device_read_iops.[].rate " +
-			"device_write_iops device_write_iops.[].path device_write_iops.[].rate", fate: differs},
+			"device_write_iops device_write_iops.[].path device_write_iops.[].rate", fate: applied},
 		{in: service, keys: "cpu_count cpu_percent", fate: differs, warning: useResources},
 		{in: service, keys: "cpu_rt_period cpu_rt_runtime mem_swappiness cgroup_parent", fate: differs},
 
@@ -78,7 +78,7 @@ func keyTable() []keyRow {
 		{in: service + ".gpus.[]", keys: deviceKeys, fate: applied},
 		{in: service, keys: "runtime", fate: applied, byDefault: "runc"},
 		{in: service, keys: "cgroup", fate: applied, byDefault: "private"},
-		{in: service, keys: "umask domainname", fate: differs},
+		{in: service, keys: "umask domainname", fate: applied},
 		{in: service, keys: "ipc", values: "service: container:", fate: refused, refusal: namespaces},
 		{in: service, keys: "ipc", fate: differs, byDefault: "private"},
 		{in: service, keys: "pid uts userns_mode", fate: refused, refusal: namespaces},

@@ -132,6 +132,11 @@ func (b *builder) resolved() (mapping, error) {
 		if err := showLocalNetworks(root, name, b.extras[name].host.Networks); err != nil {
 			return nil, err
 		}
+		limits, err := decodeJSON([]byte(cmp.Or(b.extras[name].limits.String(), "{}")))
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(child(child(root, "services"), name), limits)
 		if err := b.showHostSettings(child(child(root, "services"), name), b.extras[name].host); err != nil {
 			return nil, err
 		}
@@ -187,12 +192,14 @@ func networksOf(parent mapping) mapping {
 func (b *builder) showHostSettings(service mapping, h state.HostSettings) error {
 	owner := h.NetworkOf
 	h.NetworkOf, h.AfterHealthy, h.SharesNetwork = "", false, false
-	h.Networks = nil
+	h.Networks, h.DeviceLimits = nil, false
 	keys, err := decodeJSON([]byte(cmp.Or(h.String(), "{}")))
 	for key, value := range keys {
 		switch key {
 		case "ports":
 			service[key] = slices.Concat(list(service[key]), list(value))
+		case "umask":
+			service[key] = h.ByComposeKey()[key] // in octal
 		case "unconfined_paths":
 			service["security_opt"] = append(list(service["security_opt"]), state.UnconfinedPathsOption)
 		case "reserved_devices":

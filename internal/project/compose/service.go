@@ -71,6 +71,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Restart:              s.extras.restart,
 		PortModes:            s.portModes(),
 		UnpublishedTargets:   s.unpublishedTargets(),
+		Limits:               s.extras.limits,
 		ContainerName:        s.extras.containerName,
 		HostSettingsComplete: b.options.Compose && !s.extras.droppedHostSettings,
 		Unset:                s.unsetVariables(spec.GetTask().GetContainer()),

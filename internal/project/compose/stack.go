@@ -37,6 +37,8 @@ type Options struct {
 	// IgnoreUnsupported warns about the settings of a project that a swarm lacks, instead of failing.
 	// It also drops the host settings, such as devices, unless KeepHostSettings is set.
 	IgnoreUnsupported, KeepHostSettings bool
+	// Recreate means that the user replaces the tasks of Targets, or of all services if there are none.
+	Recreate bool
 	// Send names read-only relative mounts whose files are sent, although the swarm has them in another form.
 	Send []string
 	// AcceptedLosses can name the volume of a folder, which a deploy on a manager then replaces with the folder.
@@ -149,6 +151,8 @@ type Service struct {
 	PortModes *skep.PortModes
 	// HostSettingsComplete is that of a skep.StackService.
 	HostSettingsComplete bool
+	// Limits are not in Spec, because the leader decides whether they can be applied.
+	Limits state.Limits
 	// Unset lists the variables that leave a gap in Spec.
 	Unset []UnsetVariable
 	// FilesChangedAt is when a file last changed in the LocalPaths of a job, or zero.

@@ -150,6 +150,7 @@ func (s serviceTranslator) translate() {
 		s.Deploy = &spec.DeployConfig{}
 	}
 	s.takeHostSettings()
+	s.takeContainerOptions()
 	s.refuseProcess()
 	s.Profiles = nil // compose-go has selected the services
 	s.translateEnvironment()
@@ -161,6 +162,7 @@ func (s serviceTranslator) translate() {
 	s.translatePullPolicy()
 	s.translatePlatform()
 	s.translateResources()
+	s.takeLimits()
 	s.translateAttachments()
 	s.translatePorts()
 	s.translateMounts()

@@ -118,6 +118,9 @@ func (s serviceBuilder) addHostSettings(service *api.ServiceSpec) {
 	if _, written := c.GetLabels()[state.HostSettingsLabel]; written {
 		s.failf(s.key+".labels", "the label %s is reserved; set devices and the like with their own keys, in a Compose project", state.HostSettingsLabel)
 	}
+	if _, written := c.GetLabels()[state.LimitsLabel]; written {
+		s.failf(s.key+".labels", "the label %s is reserved; set cpuset and the like with their own keys, in a Compose project", state.LimitsLabel)
+	}
 	if h.String() == "" {
 		return
 	}

@@ -44,11 +44,11 @@ func concernsCoordinator(c store.Change) bool {
 				return true
 			}
 		case *api.Service:
-			if state.HasHostSettings(o.GetSpec().GetTask()) {
+			if state.PreparedBySwarmd(o.GetSpec().GetTask()) {
 				return true
 			}
 		case *api.Task:
-			if state.HasHostSettings(o.GetSpec()) || state.AttachedFor(o) != "" {
+			if state.PreparedBySwarmd(o.GetSpec()) || state.AttachedFor(o) != "" {
 				return true
 			}
 		}

@@ -34,11 +34,13 @@ type swarm struct {
 
 	mu        sync.Mutex
 	unplugged bool
+	isOld     bool
 	failure   error
 	refusal   string
 	taken     []*skep.LocalNetwork
 	client    skep.NodeHostReply_Client
 	recreated []*skep.ContainerExchange
+	limited   []*skep.ContainerLimits
 	cleanup   *skep.HostCleanup
 	// stalled holds back the recreation of a task, or with "" the clean-up, until its channel is closed.
 	stalled map[string]chan struct{}
@@ -78,9 +80,14 @@ func (s *swarm) ask(ctx context.Context, _ pair.Machine, m *skep.ManagerMessage)
 		if s.unplugged {
 			reply.Lacking = []string{string(stick)}
 		}
+		if s.isOld {
+			reply.Lacking = append(reply.Lacking, string(state.NeedLimits))
+		}
 	case *skep.NodeHostRequest_Exchange:
 		s.recreated, reply.Refusal = append(s.recreated, step.Exchange), s.refusal
 		reply.Networks = s.taken
+	case *skep.NodeHostRequest_Limit:
+		s.limited, reply.Refusal = append(s.limited, step.Limit), s.refusal
 	case *skep.NodeHostRequest_Start:
 		reply.Client = s.client
 	case *skep.NodeHostRequest_Cleanup:

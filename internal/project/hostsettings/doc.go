@@ -16,6 +16,9 @@
 // A local network, such as a bridge of the node, is a host setting too. The recreation creates a declared one that is
 // missing, and an external one is a need. The [NetworkServer] lists and removes them.
 //
+// A task with only [state.Limits] has no placeholder. It waits in the same way, and in step 2 the node updates the container
+// that the engine has created. It therefore keeps its virtual IP and its other properties.
+//
 // Every step can be repeated, and the next one follows from the stored task, so a new leader continues. The steps of
 // different tasks run at the same time, and the clean-up spares a task until its step has ended.
 //

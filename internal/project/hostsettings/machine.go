@@ -103,6 +103,8 @@ func (m *machine) advance(ctx context.Context, t *api.Task, lacking []state.Need
 		m.noteFailure(ctx, t, surveyErr)
 	case len(missing) > 0 && t.GetStatus().GetState() < api.TaskState_STARTING:
 		m.noteObstacle(ctx, t, fmt.Sprintf("node %s lacks %s", state.NodeName(m.current().Engine), state.NeedsText(missing)))
+	case !state.HasHostSettings(t.GetSpec()):
+		m.limit(ctx, t)
 	case state.HostSettingsOf(t.GetSpec()).NetworkOf != "":
 		m.advanceClient(ctx, t)
 	case yieldsAddress(m.Store.Read(), t, time.Now()):
@@ -157,6 +159,22 @@ func (m *machine) recreate(ctx context.Context, t *api.Task) {
 		m.reclaimAddress(ctx, t, taken[0])
 		return
 	}
+	m.endPreparation(ctx, t, reply)
+}
+
+// limit has the node give the container of t its limits.
+func (m *machine) limit(ctx context.Context, t *api.Task) {
+	request := &skep.ContainerLimits{Name: containerName(t), TaskId: t.GetId(), Limits: state.LimitsText(t.GetSpec())}
+	reply, err := send(ctx, m.Ask, m.current(), &skep.NodeHostRequest{Step: &skep.NodeHostRequest_Limit{Limit: request}}, stepTimeout)
+	if err != nil {
+		m.noteFailure(ctx, t, err)
+		return
+	}
+	m.endPreparation(ctx, t, reply)
+}
+
+// endPreparation stores that t is ready, or that its engine has refused it.
+func (m *machine) endPreparation(ctx context.Context, t *api.Task, reply *skep.NodeHostReply) {
 	m.edit(ctx, t, func(t *api.Task) {
 		if reply.GetRefusal() != "" {
 			setState(t, api.TaskState_REJECTED, "preparing", reply.GetRefusal())
@@ -228,9 +246,13 @@ func (m *machine) noteObstacle(ctx context.Context, t *api.Task, obstacle string
 func (m *machine) noteFailure(ctx context.Context, t *api.Task, err error) {
 	current := m.current()
 	node := state.NodeName(current.Engine)
+	settings := "host settings"
+	if !state.HasHostSettings(t.GetSpec()) {
+		settings = "limits"
+	}
 	if model.NodeLost(current.Swarmd) {
-		m.noteObstacle(ctx, t, "swarmd on node "+node+" is down, and the task cannot get its host settings without it")
+		m.noteObstacle(ctx, t, "swarmd on node "+node+" is down, and the task cannot get its "+settings+" without it")
 		return
 	}
-	m.noteObstacle(ctx, t, fmt.Sprintf("swarmd on node %s has not applied its host settings: %.500s", node, err))
+	m.noteObstacle(ctx, t, fmt.Sprintf("swarmd on node %s has not applied its %s: %.500s", node, settings, err))
 }

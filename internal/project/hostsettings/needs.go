@@ -68,7 +68,7 @@ func common(needs, others []state.Need) []state.Need { return without(needs, wit
 
 // PossibleNeeds returns the needs of a requested service. A deploy may give it host settings to publish a port twice.
 func PossibleNeeds(spec *api.ServiceSpec) []state.Need {
-	if state.HasHostSettings(spec.GetTask()) {
+	if state.PreparedBySwarmd(spec.GetTask()) {
 		return state.NeedsOf(spec.GetTask())
 	}
 	if state.IsProject(spec) && len(state.RepeatedTargets(spec.GetEndpoint().GetPorts())) > 0 {

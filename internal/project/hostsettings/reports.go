@@ -14,7 +14,7 @@ import (
 
 // StatusToStore returns the status to store when a node reports one, or nil if the report changes nothing.
 func StatusToStore(stored *api.Task, reported *api.TaskStatus) *api.TaskStatus {
-	if reported.GetState() != api.TaskState_READY || !state.HasHostSettings(stored.GetSpec()) {
+	if reported.GetState() != api.TaskState_READY || !state.PreparedBySwarmd(stored.GetSpec()) {
 		return reported
 	}
 	if state.AwaitsHostSettings(stored) || stored.GetStatus().GetState() >= api.TaskState_READY {

@@ -40,6 +40,7 @@ func recreationOf(s *store.Snapshot, t *api.Task) (*skep.ContainerExchange, erro
 		}
 	}
 	x := &skep.ContainerExchange{Name: containerName(t), TaskId: t.GetId(), Settings: settings.String(), Links: state.Links(t)}
+	x.Limits = state.LimitsText(t.GetSpec())
 	if owner, bound := s.Tasks.Get(state.NetworkOwner(t)); bound {
 		x.NetworkOf = containerName(owner)
 	} else {

@@ -71,7 +71,8 @@ func (w Swarm) gainsHostNeeds(svc *api.Service) bool {
 		return true
 	}
 	had := state.NeedSetOf(state.NeedsOf(stored.GetSpec().GetTask()))
-	isNew := func(need state.Need) bool { return !had.Has(need) || pin.Node(stored.GetSpec().GetTask()) == "" }
+	lacksPin := state.HasHostSettings(svc.Spec.Task) && pin.Node(stored.GetSpec().GetTask()) == ""
+	isNew := func(need state.Need) bool { return !had.Has(need) || lacksPin }
 	return slices.ContainsFunc(state.NeedsOf(svc.Spec.Task), isNew)
 }
 

@@ -28,12 +28,15 @@ type Request struct {
 	byName map[string]*skep.StackService
 	// absentDevices holds, by service, what LeaveOutAbsentDevices has removed.
 	absentDevices map[string][]state.Need
+	// leftOutLimits holds, by service, what AddLimits and LeaveOutUnmetLimits have removed.
+	leftOutLimits map[string][]leftOutLimit
 }
 
 // NewRequest returns a stack without objects.
 func NewRequest(options *skep.StackOptions) *Request {
 	return &Request{
 		Options: options, declared: map[lookup.Key]bool{}, byName: map[string]*skep.StackService{}, absentDevices: map[string][]state.Need{},
+		leftOutLimits: map[string][]leftOutLimit{},
 	}
 }
 

@@ -66,6 +66,7 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		if err := d.reviewEngines(s, old, spec, change); err != nil {
 			return nil, err
 		}
+		d.reviewLimits(old, spec, change)
 		loopback := remark.Remark{Code: remark.Loopback, Standing: true}
 		if served.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != "" {
 			loopback.Severity = remark.Note

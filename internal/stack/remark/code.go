@@ -39,6 +39,7 @@ const (
 const (
 	Machine      Code = "machine"
 	HostSettings Code = "host-settings"
+	Limits       Code = "limits"
 	OldEngine    Code = "old-engine"
 	AbsentDevice Code = "absent-device"
 	Pull         Code = "pull"

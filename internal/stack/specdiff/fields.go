@@ -119,6 +119,9 @@ func ServiceFields(s *store.Snapshot, spec *api.ServiceSpec) Fields {
 			f.set("environment."+name, map[bool]string{true: quote(value), false: Unset}[assigned])
 		}
 		c.Env = nil
+		if state.HasLimits(spec.GetTask()) {
+			f.takeLimits(c, state.LimitsOf(spec.GetTask()))
+		}
 		if state.HasHostSettings(spec.GetTask()) {
 			f.takeHostSettings(c, state.HostSettingsOf(spec.GetTask()))
 		}

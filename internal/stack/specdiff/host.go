@@ -15,3 +15,10 @@ func (f Fields) takeHostSettings(c *swarm.ContainerSpec, h state.HostSettings) {
 	delete(c.Sysctls, state.PlaceholderSysctl)
 	maps.Copy(f, h.ByComposeKey())
 }
+
+// takeLimits replaces the label that stores l with one field for each limit.
+func (f Fields) takeLimits(c *swarm.ContainerSpec, l state.Limits) {
+	c.Labels = maps.Clone(c.Labels)
+	delete(c.Labels, state.LimitsLabel)
+	maps.Copy(f, l.ByComposeKey())
+}

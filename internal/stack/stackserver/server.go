@@ -94,6 +94,9 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	if err := imagechoice.Accept(s.Planner.Store.Read(), r.Options.Name, r.Services, nil); err != nil {
 		return nil, err
 	}
+	if err := r.AddLimits(ctx, s.Planner.Store.Read()); err != nil {
+		return nil, err
+	}
 	needsPair := func(service *skep.StackService) bool {
 		return service.LoopbackPorts != "" || len(hostsettings.PossibleNeeds(service.GetSpec())) > 0
 	}
@@ -119,6 +122,9 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 		}
 		r.DecideMissingFolders(ctx, s.Planner.Store.Read())
 		r.LeaveOutAbsentDevices(s.Planner.Store.Read())
+		if err := r.LeaveOutUnmetLimits(s.Planner.Store.Read()); err != nil {
+			return nil, err
+		}
 		r.PinHostServices(s.Planner.Store.Read())
 	}
 	return r, ctx.Err()

@@ -135,6 +135,8 @@ func allowedLabel(key string) bool {
 		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel, state.LoopbackLabel, state.SentPathsLabel,
 		state.ContainerNameLabel, imagevolume.CarriedLabel, imagevolume.CodeLabel:
 		return true
+	case state.LimitsLabel: // see checkWeights
+		return true
 	case state.DockerAPILabel, state.ReadSocketLabel, state.VersionOfLabel, state.LoopbackPortsLabel: // see specCheck.labels
 		return true
 	}

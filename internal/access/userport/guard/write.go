@@ -36,6 +36,9 @@ func checkChange(c *rights.Caller, s *store.Snapshot, change store.Change, onEng
 		if exists && startsNothingNew(old, o) {
 			return nil
 		}
+		if err := checkWeights(c, s, old, o.GetSpec()); err != nil {
+			return err
+		}
 		spec = withoutKeptUpdates(o.GetSpec(), old)
 	case *api.Network:
 		spec = o.GetSpec()

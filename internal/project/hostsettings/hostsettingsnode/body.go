@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
+	"github.com/moby/moby/client/pkg/versions"
 
 	"skep/api/skep"
 	"skep/internal/state"
@@ -64,6 +65,12 @@ func createBody(inspected client.ContainerInspectResult, x *skep.ContainerExchan
 		config["Entrypoint"] = []string{""} // otherwise the engine restores the image's, which the service may have cleared
 	}
 	setHostSettings(host, h)
+	if err := setContainerOptions(config, host, h.ContainerOptions, apiVersion); err != nil {
+		return nil, err
+	}
+	if err := setLimits(host, x, placeholder.HostConfig.Memory); err != nil {
+		return nil, err
+	}
 	if x.NetworkOf != "" {
 		joinNetwork(config, host, x.NetworkOf)
 	} else {
@@ -127,6 +134,25 @@ func setHostSettings(host object, h state.HostSettings) {
 		host["MaskedPaths"] = []string{}
 		host["ReadonlyPaths"] = []string{}
 	}
+}
+
+func setContainerOptions(config, host object, o state.ContainerOptions, apiVersion string) error {
+	if o.Umask != nil {
+		if versions.LessThan(apiVersion, umaskAPI) {
+			return fmt.Errorf("its node lacks %s", state.NeedUmask)
+		}
+		host["Umask"] = *o.Umask
+	}
+	if o.DomainName != "" {
+		config["Domainname"] = o.DomainName
+	}
+	if len(o.StorageOptions) > 0 {
+		host["StorageOpt"] = o.StorageOptions
+	}
+	if o.OOMKillDisable {
+		host["OomKillDisable"] = true
+	}
+	return nil
 }
 
 func deviceRequest(r state.DeviceRequest) container.DeviceRequest {

@@ -66,14 +66,16 @@ func TestNeedsOfTheEngine(t *testing.T) {
 		{Name: "proxy", Driver: "bridge", Scope: "local"},
 		{Name: "shared", Driver: "overlay", Scope: "swarm"},
 	}
+	apiVersion := func() string { return "1.55" }
 	for need, want := range map[state.Need]bool{
+		state.NeedLimits: true, state.NeedDeviceUpdate: true, state.NeedUmask: false, state.NeedBlockDevice + "/dev/null": false,
 		state.NeedRuntime + "runsc": true, state.NeedRuntime + "io.containerd.absent.v1": false,
 		state.NeedCDI + "amd.com/gpu=0": true, state.NeedCDI + "amd.com/gpu=1": false,
 		state.NeedDriver + "amd": true, state.NeedDriver + state.AnyGPU: true, state.NeedDriver + "other": false,
 		state.NeedDevice + "/dev/null": true, state.NeedAddress + "192.0.2.9": false, "of a later release": false,
 		state.NeedNetwork + "proxy": true, state.NeedNetwork + "shared": false, state.NeedInterface + "absent0": false,
 	} {
-		if got := meets(need, func() system.Info { return engine }, func() []network.Summary { return networks }); got != want {
+		if got := meets(need, func() system.Info { return engine }, func() []network.Summary { return networks }, apiVersion); got != want {
 			t.Errorf("%s: got %t", need, got)
 		}
 	}

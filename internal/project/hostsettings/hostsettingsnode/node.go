@@ -59,6 +59,8 @@ func (n *Node) Serve(ctx context.Context, r *skep.NodeHostRequest) (*skep.NodeHo
 		if err = n.recreate(ctx, docker, step.Exchange); err == nil {
 			err = checkDrivers(ctx, docker, step.Exchange)
 		}
+	case *skep.NodeHostRequest_Limit:
+		err = applyLimits(ctx, docker, step.Limit)
 	case *skep.NodeHostRequest_Start:
 		reply, err = startClient(ctx, docker, step.Start)
 	case *skep.NodeHostRequest_Cleanup:

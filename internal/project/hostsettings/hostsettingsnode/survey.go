@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
+	"github.com/moby/moby/client/pkg/versions"
 
 	"skep/api/skep"
 	"skep/internal/state"
@@ -46,15 +47,33 @@ func lacking(ctx context.Context, docker *client.Client, needs []string) (lacks 
 		listed, listErr = listNetworks(ctx, docker)
 		return listed
 	})
+	var pingErr error
+	apiVersion := sync.OnceValue(func() string {
+		var r client.PingResult
+		r, pingErr = docker.Ping(ctx, client.PingOptions{})
+		return r.APIVersion
+	})
 	for _, need := range needs {
-		if !meets(state.Need(need), engine, networks) {
+		if !meets(state.Need(need), engine, networks, apiVersion) {
 			lacks = append(lacks, need)
 		}
 	}
-	return lacks, errors.Join(err, listErr)
+	return lacks, errors.Join(err, listErr, pingErr)
 }
 
-func meets(need state.Need, engine func() system.Info, networks func() []network.Summary) bool {
+func meets(need state.Need, engine func() system.Info, networks func() []network.Summary, apiVersion func() string) bool {
+	if need == state.NeedDeviceUpdate {
+		return versions.GreaterThanOrEqualTo(apiVersion(), deviceUpdateAPI)
+	}
+	if need == state.NeedUmask {
+		return versions.GreaterThanOrEqualTo(apiVersion(), umaskAPI)
+	}
+	if cpus, ok := need.Name(state.NeedCPUs); ok {
+		return containsCPUs(availableCPUs(), cpus) || !engine().CPUSet // the engine then discards the limit
+	}
+	if path, ok := need.Name(state.NeedBlockDevice); ok {
+		return isBlockDevice(path)
+	}
 	if path, ok := need.Name(state.NeedDevice); ok {
 		_, err := os.Stat(path)
 		return err == nil
@@ -78,7 +97,7 @@ func meets(need state.Need, engine func() system.Info, networks func() []network
 		_, err := net.InterfaceByName(name)
 		return err == nil
 	}
-	return slices.Contains([]state.Need{state.NeedSwarmd, state.NeedLocalNetworks, state.NeedUnconfinedPaths}, need)
+	return slices.Contains([]state.Need{state.NeedSwarmd, state.NeedLocalNetworks, state.NeedUnconfinedPaths, state.NeedLimits}, need)
 }
 
 // hasCDIDevice looks for the kind of a device in the CDI specs if the engine lists no devices, as before Docker 28.2.

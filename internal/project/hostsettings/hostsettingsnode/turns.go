@@ -77,5 +77,8 @@ func taskOf(r *skep.NodeHostRequest) string {
 	if start := r.GetStart(); start != nil {
 		return start.Name[strings.LastIndex(start.Name, ".")+1:] // the name of a task's container ends with its ID
 	}
+	if limit := r.GetLimit(); limit != nil {
+		return limit.TaskId
+	}
 	return r.GetExchange().GetTaskId()
 }

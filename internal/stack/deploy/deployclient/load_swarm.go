@@ -12,7 +12,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/project/compose"
+	"skep/internal/state"
 	"skep/internal/sys/escape"
+	"skep/internal/sys/version"
 	"skep/model"
 )
 
@@ -50,6 +52,10 @@ func (c *Client) describeSwarm(ctx context.Context, facts *Facts, requestedNode 
 	}
 	swarm.Claims = listed.GetClaims()
 	swarm.Stored = listed.GetMounts()
+	swarm.Nodes = nodes
+	swarm.OlderNodes = slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return !slices.Contains(listed.GetOlderNodes(), n.Id) })
+	swarm.AwaitsUpgrade = version.Release(listed.GetRelease()) < state.LimitsRelease
+	swarm.Restricted = facts.IsRestricted()
 	swarm.Machines = usableMachines(listed.GetMachines(), nodes)
 	swarm.Volumes, err = c.localVolumes(ctx, facts)
 	return swarm, err

@@ -117,6 +117,7 @@ func wireService(s compose.Service) *skep.StackService {
 		CreatablePaths:       s.CreatablePaths,
 		ContainerName:        s.ContainerName,
 		HostSettingsComplete: s.HostSettingsComplete,
+		Limits:               s.Limits.String(),
 		UpdateOrderUnset:     s.UpdateOrderUnset,
 		EndpointModeSet:      s.EndpointModeSet,
 		PortModes:            s.PortModes,

@@ -1,0 +1,126 @@
+package apply_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access/featuregate"
+	"skep/internal/access/rights"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/remark"
+	"skep/internal/stack/stacktest"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/store"
+)
+
+// receiveLimits returns the request for a service with limits, after the leader has decided about them. The nodes
+// answer that they lack some needs.
+func receiveLimits(ctx context.Context, f stacktest.Fixture, spec *api.ServiceSpec, l state.Limits, lacking map[string]state.Need) (*apply.Request, error) {
+	part := stacktest.ServicePart(spec)
+	part.GetService().Limits = l.String()
+	part.GetService().MountFacts = &skep.MountFacts{}
+	for n := range f.Store.Read().Nodes.All() {
+		answer := &skep.NodeNeeds{NodeId: n.Id, Lacking: []string{string(lacking[n.Id])}}
+		part.GetService().MountFacts.Needs = append(part.GetService().MountFacts.Needs, answer)
+	}
+	r := f.Request([]*skep.StackPart{part})
+	if err := r.AddLimits(ctx, f.Store.Read()); err != nil {
+		return nil, err
+	}
+	return r, r.LeaveOutUnmetLimits(f.Store.Read())
+}
+
+func TestWhichLimitsAServiceGets(t *testing.T) {
+	t.Parallel()
+	const cpus = state.NeedCPUs + "4-7"
+	limits := state.Limits{CPUSet: "4-7", CPUShares: 2048}
+	both := map[string]state.Need{"n0": cpus, "n1": cpus}
+	for name, c := range map[string]struct {
+		// deployed has the limits of the service on n0, or is nil for a new one.
+		deployed                            *state.Limits
+		lacking                             map[string]state.Need
+		isGlobal, isUpgrading, byDeployUser bool
+		keys, says                          string
+	}{
+		"a new service":              {keys: "cpu_shares cpuset"},
+		"one node has the CPUs":      {lacking: map[string]state.Need{"n0": cpus}, keys: "cpu_shares cpuset"},
+		"no node has the CPUs":       {lacking: both, says: "its cpuset cannot be applied, because node n0 lacks the CPUs 4-7"},
+		"no node has swarmd":         {lacking: map[string]state.Need{"n0": state.NeedSwarmd, "n1": state.NeedSwarmd}, says: "it runs without cpu_shares and cpuset"},
+		"a global service":           {isGlobal: true, lacking: map[string]state.Need{"n1": state.NeedLimits}, says: "node n1 lacks an upgrade of swarmd"},
+		"a deployed service":         {deployed: &state.Limits{}, keys: "cpu_shares cpuset", says: "it restarts to apply cpu_shares and cpuset"},
+		"its node is older":          {deployed: &state.Limits{}, lacking: map[string]state.Need{"n0": state.NeedLimits}, says: "node n0 lacks an upgrade"},
+		"another node is older":      {deployed: &state.Limits{}, lacking: map[string]state.Need{"n1": state.NeedLimits}, keys: "cpu_shares cpuset", says: "restarts"},
+		"deployed without the CPUs":  {deployed: &state.Limits{}, lacking: both, keys: "cpu_shares", says: "it runs without cpuset, because node n0 lacks the CPUs 4-7"},
+		"a change to missing CPUs":   {deployed: &state.Limits{CPUSet: "0"}, lacking: both, says: "its cpuset cannot be applied"},
+		"its CPUs are gone":          {deployed: &limits, lacking: both, keys: "cpu_shares cpuset"},
+		"an older manager":           {deployed: &state.Limits{}, isUpgrading: true, says: "not every manager runs this release"},
+		"a deploy user's new weight": {deployed: &state.Limits{}, byDeployUser: true, keys: "cpuset", says: "it runs without cpu_shares, because only an admin"},
+		"an admin's weight":          {deployed: &limits, byDeployUser: true, keys: "cpu_shares cpuset"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := stacktest.New(t, 2)
+			if !c.isUpgrading {
+				if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, id := range []string{"n0", "n1"} {
+				met := []state.Need{state.NeedSwarmd, state.NeedLimits, cpus, state.NeedCPUs + "0"}
+				f.EditRecord(id, func(r *pair.Record) { r.Needs.Met = state.NeedSetOf(met) })
+			}
+			spec := stacktest.ContainerService("web", "web", 2)
+			if c.isGlobal {
+				spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
+			}
+			if c.deployed != nil {
+				runWithLimits(t, f, *c.deployed)
+			}
+			ctx := t.Context()
+			if c.byDeployUser {
+				ctx = rights.With(ctx, &rights.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}})
+			}
+			r, err := receiveLimits(ctx, f, spec, limits, c.lacking)
+			if err != nil {
+				if c.keys != "" || !strings.Contains(c.says, "cannot be applied") || !strings.Contains(err.Error(), c.says) {
+					t.Errorf("got %v, want %q", err, c.says)
+				}
+				return
+			}
+			d := f.NewDeployment(r, f.Store)
+			written, err := d.Service(t.Context(), r.Specs()[0])
+			if err != nil {
+				t.Fatal(err)
+			}
+			if keys := strings.Join(state.LimitsOf(written.Spec.Task).Keys(), " "); keys != c.keys {
+				t.Errorf("got the limits %q, want %q", keys, c.keys)
+			}
+			remarks := slices.DeleteFunc(remark.Of(d.Changes[0]), func(r remark.Remark) bool { return r.Code != remark.Limits })
+			if !strings.Contains(fmt.Sprint(remarks), c.says) || (c.says == "") != (len(remarks) == 0) {
+				t.Errorf("got the remarks %v, want %q", remarks, c.says)
+			}
+		})
+	}
+}
+
+// runWithLimits stores the service web with a task that runs on n0.
+func runWithLimits(t *testing.T, f stacktest.Fixture, l state.Limits) {
+	t.Helper()
+	spec := stacktest.ContainerService("web", "web", 2)
+	state.SetLimits(spec.Task.GetContainer(), l)
+	write(t, f, stacktest.ServicePart(spec))
+	web, _ := f.Store.Read().Services.Named("web")
+	task := &api.Task{
+		Id: "task", ServiceId: web.Id, Slot: 1, NodeId: "n0", Spec: web.Spec.Task,
+		DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: api.TaskState_RUNNING},
+	}
+	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error { return tx.Create(task) }); err != nil {
+		t.Fatal(err)
+	}
+}
