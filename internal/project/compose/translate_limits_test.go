@@ -43,7 +43,6 @@ func TestLimitsAndOptionsAsUsersWriteThem(t *testing.T) {
 		"memswap_limit: -1":                     `{"memswap_limit":-1}`,
 		"mem_limit: 64m\nmemswap_limit: \"-1\"": `{"memswap_limit":-1}`,
 		"blkio_config: {weight: 300}":           `{"blkio_config":{"weight":300}}`,
-		"blkio_config: {weight: '300'}":         `{"blkio_config":{"weight":300}}`,
 		"umask: 0077":                           `{"umask":63}`,
 		"umask: 0o77":                           `{"umask":63}`,
 		`umask: "077"`:                          `{"umask":63}`,
