@@ -164,6 +164,7 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 		o.SkipValidation, o.Profiles = true, r.profiles() // the result is validated below
 		o.SetProjectName(r.name, true)
 		markNamedIngress(o)
+		acceptQuotedWeights(o)
 	}
 	model, err := loader.LoadModelWithContext(ctx, details, configure)
 	if err != nil {

@@ -3,7 +3,10 @@ package compose
 import (
 	"maps"
 	"slices"
+	"strconv"
 
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/tree"
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api"
@@ -49,6 +52,17 @@ func (s serviceTranslator) takeLimits() {
 	}
 	s.extras.limits = limits
 	s.extras.host.DeviceLimits = limits.NamesDevices() && s.recreatesForDeviceLimits()
+}
+
+// acceptQuotedWeights lets a weight in blkio_config be a string, as from a variable. The schema allows that, but
+// compose-go cannot decode it.
+func acceptQuotedWeights(o *loader.Options) {
+	toWeight := func(text string) (any, error) { return strconv.Atoi(text) }
+	config := tree.NewPath("services", tree.PathMatchAll, "blkio_config")
+	casts := maps.Clone(o.Interpolate.TypeCastMapping)
+	casts[config.Next("weight")] = toWeight
+	casts[config.Next("weight_device").Next(tree.PathMatchList).Next("weight")] = toWeight
+	o.Interpolate.TypeCastMapping = casts
 }
 
 func blockIO(config *spec.BlkioConfig) state.BlockIO {

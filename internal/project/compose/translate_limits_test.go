@@ -43,6 +43,7 @@ func TestLimitsAndOptionsAsUsersWriteThem(t *testing.T) {
 		"memswap_limit: -1":                     `{"memswap_limit":-1}`,
 		"mem_limit: 64m\nmemswap_limit: \"-1\"": `{"memswap_limit":-1}`,
 		"blkio_config: {weight: 300}":           `{"blkio_config":{"weight":300}}`,
+		"blkio_config: {weight: $SHARES}":       `{"blkio_config":{"weight":512}}`,
 		"umask: 0077":                           `{"umask":63}`,
 		"umask: 0o77":                           `{"umask":63}`,
 		`umask: "077"`:                          `{"umask":63}`,
@@ -52,6 +53,7 @@ func TestLimitsAndOptionsAsUsersWriteThem(t *testing.T) {
 		"domainname: example.test":              `{"domainname":"example.test"}`,
 		"storage_opt: {size: 20G, inodes: 5}":   `{"storage_opt":{"inodes":"5","size":"20G"}}`,
 
+		"blkio_config: {weight_device: [{path: /dev/sda, weight: '30'}]}":                       `{"blkio_config":{"weight_device":[{"path":"/dev/sda","weight":30}]}}`,
 		"blkio_config: {device_read_bps: [{path: /dev/sda, rate: 12mb}]}":                       `{"blkio_config":{"device_read_bps":[{"path":"/dev/sda","rate":12582912}]}}`,
 		"cpu_shares: 0\ncpuset: ''\noom_kill_disable: false\nblkio_config: {}\nstorage_opt: {}": "",
 	} {
