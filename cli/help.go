@@ -42,7 +42,7 @@ type helpSection struct{ title, commands string }
 func helpSections(name string) []helpSection {
 	return map[string][]helpSection{
 		"swarmctl": {
-			{"The project in this folder:", "up plan rollback status ps logs exec run stop start restart"},
+			{"The project in this folder:", "up plan rollback status ps logs exec cp run stop start restart"},
 			{"Stacks and their services:", "stack service job"},
 			{"Data:", "backup volume"},
 			{"Watch:", "ui notify events stats task"},

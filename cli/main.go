@@ -94,7 +94,7 @@ func addCommands(root *cobra.Command, a *command.App) {
 		stackcmd.NewStopCommand(a), stackcmd.NewStartCommand(a), stackcmd.NewRestartCommand(a),
 		stackcmd.NewStatusCommand(a, "status", "Show problems, services, sites, the last deploy and backup"),
 		stackcmd.NewStatusCommand(a, "ps", "The same as status"),
-		stackcmd.NewProjectLogsCommand(a), stackcmd.NewExecCommand(a), stackcmd.NewRunCommand(a),
+		stackcmd.NewProjectLogsCommand(a), stackcmd.NewExecCommand(a), stackcmd.NewCopyCommand(a), stackcmd.NewRunCommand(a),
 		stackcmd.NewStackCommand(a), stackcmd.NewImageCommand(a), stackcmd.NewProxyCommand(a),
 	)
 	root.AddCommand(

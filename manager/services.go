@@ -33,6 +33,7 @@ import (
 	"skep/internal/move"
 	"skep/internal/network/firewall/firewallserver"
 	"skep/internal/network/netcheck"
+	"skep/internal/project/filecopy"
 	"skep/internal/project/placement"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/sites/sitehold"
@@ -265,6 +266,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	tunnels := &nodelinkserver.Server{Store: m.store, Links: s.links, Audit: m.audit.Session, HoldOf: sitehold.Current}
 	skep.RegisterTunnelServer(r, tunnels)
 	skep.RegisterJobStreamsServer(r, nodelinkserver.JobStreams{Server: tunnels})
+	skep.RegisterFileCopiesServer(r, &filecopy.Server{Store: m.store, Relay: tunnels.RelayCopy})
 	skep.RegisterNodeImagesServer(r, nodelinkserver.NodeImages{Store: m.store, Links: s.links})
 	oneOffs := &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID}
 	skep.RegisterOneOffServer(r, oneOffs)

@@ -19,6 +19,7 @@ import (
 	"skep/internal/engine/taskfiles"
 	"skep/internal/machine/pairing/pairingnode"
 	"skep/internal/network/netcheck/netchecknode"
+	"skep/internal/project/filecopy/filecopynode"
 	"skep/internal/project/hostsettings/hostsettingsnode"
 	"skep/internal/project/keptfiles/keptfilesnode"
 	"skep/internal/project/reservednames/reservednamesnode"
@@ -40,7 +41,9 @@ func (n *node) newResponder() *nodelinknode.Responder {
 	var handOver func(context.Context, *skep.NodeHandOverFiles) *skep.HandedOverFiles
 	var reveal func(context.Context, *skep.NodeRevealContainers) error
 	var readImage func(context.Context, *skep.ReadNodeImageRequest, io.Writer) error
+	var copyFiles func(context.Context, *skep.NodeCopy, io.Reader, io.Writer) error
 	if n.engine != nil {
+		copyFiles = filecopynode.Copier{Engine: n.engine, Secrets: n.hostFilesDir()}.Copy
 		readImage = n.engine.ReadImage
 		handOver = keptfilesnode.New(n.engine).HandOver
 		reveal = keptfilesnode.NewRevealer(n.engine.Docker).Reveal
@@ -60,6 +63,7 @@ func (n *node) newResponder() *nodelinknode.Responder {
 		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Probe: probe, Move: move, Sites: sites, ReadCheck: readCheck, Backup: n.backups.Do, Host: host, Guard: guard,
 		ReserveNames: reserveNames, HandOver: handOver, Reveal: reveal, FindWrites: findWrites, ReadImage: readImage,
+		Copy: copyFiles,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()

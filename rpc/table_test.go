@@ -55,6 +55,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterTunnelServer(r, skep.UnimplementedTunnelServer{})
 	skep.RegisterOneOffServer(r, skep.UnimplementedOneOffServer{})
 	skep.RegisterHeldJobsServer(r, skep.UnimplementedHeldJobsServer{})
+	skep.RegisterFileCopiesServer(r, skep.UnimplementedFileCopiesServer{})
 	skep.RegisterJobStreamsServer(r, skep.UnimplementedJobStreamsServer{})
 	skep.RegisterEngineDisksServer(r, skep.UnimplementedEngineDisksServer{})
 	skep.RegisterNetworkChecksServer(r, skep.UnimplementedNetworkChecksServer{})

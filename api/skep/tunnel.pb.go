@@ -395,6 +395,419 @@ func (x *ForwardRequest) GetCheck() bool {
 	return false
 }
 
+type ListReplicasRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The instance is a slot number, or empty for all replicas.
+	Task *TaskSelector `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	// Also list the running one-off tasks of the service.
+	OneOffs       bool `protobuf:"varint,2,opt,name=one_offs,json=oneOffs,proto3" json:"one_offs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListReplicasRequest) Reset() {
+	*x = ListReplicasRequest{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListReplicasRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListReplicasRequest) ProtoMessage() {}
+
+func (x *ListReplicasRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListReplicasRequest.ProtoReflect.Descriptor instead.
+func (*ListReplicasRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListReplicasRequest) GetTask() *TaskSelector {
+	if x != nil {
+		return x.Task
+	}
+	return nil
+}
+
+func (x *ListReplicasRequest) GetOneOffs() bool {
+	if x != nil {
+		return x.OneOffs
+	}
+	return false
+}
+
+type ListReplicasResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Never empty.
+	Replicas      []*CopyReplica `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListReplicasResponse) Reset() {
+	*x = ListReplicasResponse{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListReplicasResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListReplicasResponse) ProtoMessage() {}
+
+func (x *ListReplicasResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListReplicasResponse.ProtoReflect.Descriptor instead.
+func (*ListReplicasResponse) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListReplicasResponse) GetReplicas() []*CopyReplica {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+type CopyReplica struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Selector *TaskSelector          `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
+	// Such as "shop_web.2".
+	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyReplica) Reset() {
+	*x = CopyReplica{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyReplica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyReplica) ProtoMessage() {}
+
+func (x *CopyReplica) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyReplica.ProtoReflect.Descriptor instead.
+func (*CopyReplica) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CopyReplica) GetSelector() *TaskSelector {
+	if x != nil {
+		return x.Selector
+	}
+	return nil
+}
+
+func (x *CopyReplica) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// The first CopyRequest has task and operation. Later ones have only input.
+type CopyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The selector of a CopyReplica.
+	Task          *TaskSelector  `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Operation     *CopyOperation `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	Input         *TunnelInput   `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyRequest) Reset() {
+	*x = CopyRequest{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyRequest) ProtoMessage() {}
+
+func (x *CopyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
+func (*CopyRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CopyRequest) GetTask() *TaskSelector {
+	if x != nil {
+		return x.Task
+	}
+	return nil
+}
+
+func (x *CopyRequest) GetOperation() *CopyOperation {
+	if x != nil {
+		return x.Operation
+	}
+	return nil
+}
+
+func (x *CopyRequest) GetInput() *TunnelInput {
+	if x != nil {
+		return x.Input
+	}
+	return nil
+}
+
+type CopyOperation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path in the container, as the user has written it. A trailing "/" or "/." has the meaning that it has in "docker cp".
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Types that are valid to be assigned to Direction:
+	//
+	//	*CopyOperation_Download
+	//	*CopyOperation_Upload
+	Direction     isCopyOperation_Direction `protobuf_oneof:"direction"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyOperation) Reset() {
+	*x = CopyOperation{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyOperation) ProtoMessage() {}
+
+func (x *CopyOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyOperation.ProtoReflect.Descriptor instead.
+func (*CopyOperation) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *CopyOperation) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *CopyOperation) GetDirection() isCopyOperation_Direction {
+	if x != nil {
+		return x.Direction
+	}
+	return nil
+}
+
+func (x *CopyOperation) GetDownload() *CopyDownload {
+	if x != nil {
+		if x, ok := x.Direction.(*CopyOperation_Download); ok {
+			return x.Download
+		}
+	}
+	return nil
+}
+
+func (x *CopyOperation) GetUpload() *CopyUpload {
+	if x != nil {
+		if x, ok := x.Direction.(*CopyOperation_Upload); ok {
+			return x.Upload
+		}
+	}
+	return nil
+}
+
+type isCopyOperation_Direction interface {
+	isCopyOperation_Direction()
+}
+
+type CopyOperation_Download struct {
+	Download *CopyDownload `protobuf:"bytes,2,opt,name=download,proto3,oneof"`
+}
+
+type CopyOperation_Upload struct {
+	Upload *CopyUpload `protobuf:"bytes,3,opt,name=upload,proto3,oneof"`
+}
+
+func (*CopyOperation_Download) isCopyOperation_Direction() {}
+
+func (*CopyOperation_Upload) isCopyOperation_Direction() {}
+
+type CopyDownload struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If the path is a symbolic link, send its target.
+	FollowLink    bool `protobuf:"varint,1,opt,name=follow_link,json=followLink,proto3" json:"follow_link,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyDownload) Reset() {
+	*x = CopyDownload{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyDownload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyDownload) ProtoMessage() {}
+
+func (x *CopyDownload) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyDownload.ProtoReflect.Descriptor instead.
+func (*CopyDownload) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CopyDownload) GetFollowLink() bool {
+	if x != nil {
+		return x.FollowLink
+	}
+	return false
+}
+
+type CopyUpload struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the archive's first entry, which contains all others. If empty, the archive may have any entries and be
+	// compressed, and the path must be a directory.
+	SourceName        string `protobuf:"bytes,1,opt,name=source_name,json=sourceName,proto3" json:"source_name,omitempty"`
+	SourceIsDirectory bool   `protobuf:"varint,2,opt,name=source_is_directory,json=sourceIsDirectory,proto3" json:"source_is_directory,omitempty"`
+	// The engine's option copyUIDGID.
+	CopyUidGid    bool `protobuf:"varint,3,opt,name=copy_uid_gid,json=copyUidGid,proto3" json:"copy_uid_gid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyUpload) Reset() {
+	*x = CopyUpload{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyUpload) ProtoMessage() {}
+
+func (x *CopyUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyUpload.ProtoReflect.Descriptor instead.
+func (*CopyUpload) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CopyUpload) GetSourceName() string {
+	if x != nil {
+		return x.SourceName
+	}
+	return ""
+}
+
+func (x *CopyUpload) GetSourceIsDirectory() bool {
+	if x != nil {
+		return x.SourceIsDirectory
+	}
+	return false
+}
+
+func (x *CopyUpload) GetCopyUidGid() bool {
+	if x != nil {
+		return x.CopyUidGid
+	}
+	return false
+}
+
 type TunnelInput struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Input:
@@ -410,7 +823,7 @@ type TunnelInput struct {
 
 func (x *TunnelInput) Reset() {
 	*x = TunnelInput{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[6]
+	mi := &file_api_skep_tunnel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +835,7 @@ func (x *TunnelInput) String() string {
 func (*TunnelInput) ProtoMessage() {}
 
 func (x *TunnelInput) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[6]
+	mi := &file_api_skep_tunnel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +848,7 @@ func (x *TunnelInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelInput.ProtoReflect.Descriptor instead.
 func (*TunnelInput) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TunnelInput) GetInput() isTunnelInput_Input {
@@ -530,7 +943,7 @@ type TunnelOutput struct {
 
 func (x *TunnelOutput) Reset() {
 	*x = TunnelOutput{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[7]
+	mi := &file_api_skep_tunnel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +955,7 @@ func (x *TunnelOutput) String() string {
 func (*TunnelOutput) ProtoMessage() {}
 
 func (x *TunnelOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[7]
+	mi := &file_api_skep_tunnel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +968,7 @@ func (x *TunnelOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelOutput.ProtoReflect.Descriptor instead.
 func (*TunnelOutput) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TunnelOutput) GetOutput() isTunnelOutput_Output {
@@ -675,7 +1088,7 @@ type StatsRequest struct {
 
 func (x *StatsRequest) Reset() {
 	*x = StatsRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[8]
+	mi := &file_api_skep_tunnel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +1100,7 @@ func (x *StatsRequest) String() string {
 func (*StatsRequest) ProtoMessage() {}
 
 func (x *StatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[8]
+	mi := &file_api_skep_tunnel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +1113,7 @@ func (x *StatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
 func (*StatsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StatsRequest) GetServiceIds() []string {
@@ -731,7 +1144,7 @@ type StatsResponse struct {
 
 func (x *StatsResponse) Reset() {
 	*x = StatsResponse{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[9]
+	mi := &file_api_skep_tunnel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +1156,7 @@ func (x *StatsResponse) String() string {
 func (*StatsResponse) ProtoMessage() {}
 
 func (x *StatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[9]
+	mi := &file_api_skep_tunnel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +1169,7 @@ func (x *StatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsResponse.ProtoReflect.Descriptor instead.
 func (*StatsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StatsResponse) GetTasks() []*TaskStats {
@@ -795,7 +1208,7 @@ type MachineStats struct {
 
 func (x *MachineStats) Reset() {
 	*x = MachineStats{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[10]
+	mi := &file_api_skep_tunnel_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -807,7 +1220,7 @@ func (x *MachineStats) String() string {
 func (*MachineStats) ProtoMessage() {}
 
 func (x *MachineStats) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[10]
+	mi := &file_api_skep_tunnel_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -820,7 +1233,7 @@ func (x *MachineStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineStats.ProtoReflect.Descriptor instead.
 func (*MachineStats) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MachineStats) GetNodeId() string {
@@ -875,7 +1288,7 @@ type TaskStats struct {
 
 func (x *TaskStats) Reset() {
 	*x = TaskStats{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[11]
+	mi := &file_api_skep_tunnel_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1300,7 @@ func (x *TaskStats) String() string {
 func (*TaskStats) ProtoMessage() {}
 
 func (x *TaskStats) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[11]
+	mi := &file_api_skep_tunnel_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1313,7 @@ func (x *TaskStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStats.ProtoReflect.Descriptor instead.
 func (*TaskStats) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TaskStats) GetTaskId() string {
@@ -984,7 +1397,7 @@ type SilentNode struct {
 
 func (x *SilentNode) Reset() {
 	*x = SilentNode{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[12]
+	mi := &file_api_skep_tunnel_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1409,7 @@ func (x *SilentNode) String() string {
 func (*SilentNode) ProtoMessage() {}
 
 func (x *SilentNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[12]
+	mi := &file_api_skep_tunnel_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1422,7 @@ func (x *SilentNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilentNode.ProtoReflect.Descriptor instead.
 func (*SilentNode) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SilentNode) GetNodeId() string {
@@ -1046,7 +1459,7 @@ type RunRequest struct {
 
 func (x *RunRequest) Reset() {
 	*x = RunRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[13]
+	mi := &file_api_skep_tunnel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1471,7 @@ func (x *RunRequest) String() string {
 func (*RunRequest) ProtoMessage() {}
 
 func (x *RunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[13]
+	mi := &file_api_skep_tunnel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1484,7 @@ func (x *RunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRequest.ProtoReflect.Descriptor instead.
 func (*RunRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RunRequest) GetServiceId() string {
@@ -1106,7 +1519,7 @@ type RunResponse struct {
 
 func (x *RunResponse) Reset() {
 	*x = RunResponse{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[14]
+	mi := &file_api_skep_tunnel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1531,7 @@ func (x *RunResponse) String() string {
 func (*RunResponse) ProtoMessage() {}
 
 func (x *RunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[14]
+	mi := &file_api_skep_tunnel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1544,7 @@ func (x *RunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResponse.ProtoReflect.Descriptor instead.
 func (*RunResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RunResponse) GetServiceId() string {
@@ -1156,7 +1569,7 @@ type ListenRequest struct {
 
 func (x *ListenRequest) Reset() {
 	*x = ListenRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[15]
+	mi := &file_api_skep_tunnel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1581,7 @@ func (x *ListenRequest) String() string {
 func (*ListenRequest) ProtoMessage() {}
 
 func (x *ListenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[15]
+	mi := &file_api_skep_tunnel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1594,7 @@ func (x *ListenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenRequest.ProtoReflect.Descriptor instead.
 func (*ListenRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{22}
 }
 
 // Invitation asks a node to call Attach on a manager.
@@ -1196,7 +1609,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[16]
+	mi := &file_api_skep_tunnel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1621,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[16]
+	mi := &file_api_skep_tunnel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1634,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Invitation) GetTicket() string {
@@ -1256,7 +1669,7 @@ type InviteRequest struct {
 
 func (x *InviteRequest) Reset() {
 	*x = InviteRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[17]
+	mi := &file_api_skep_tunnel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1681,7 @@ func (x *InviteRequest) String() string {
 func (*InviteRequest) ProtoMessage() {}
 
 func (x *InviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[17]
+	mi := &file_api_skep_tunnel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1694,7 @@ func (x *InviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteRequest.ProtoReflect.Descriptor instead.
 func (*InviteRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *InviteRequest) GetNodeId() string {
@@ -1306,7 +1719,7 @@ type InviteResponse struct {
 
 func (x *InviteResponse) Reset() {
 	*x = InviteResponse{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[18]
+	mi := &file_api_skep_tunnel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1731,7 @@ func (x *InviteResponse) String() string {
 func (*InviteResponse) ProtoMessage() {}
 
 func (x *InviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[18]
+	mi := &file_api_skep_tunnel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1744,7 @@ func (x *InviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteResponse.ProtoReflect.Descriptor instead.
 func (*InviteResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{25}
 }
 
 // ManagerMessage is a request, or input for the session that a request began. A node refuses a
@@ -1368,6 +1781,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_GuardContainers
 	//	*ManagerMessage_ReserveNames
 	//	*ManagerMessage_FindWrites
+	//	*ManagerMessage_Copy
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Identifies the user whose share of the node's limits a request counts against. If empty, only the
 	// limits themselves apply.
@@ -1378,7 +1792,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[19]
+	mi := &file_api_skep_tunnel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1804,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[19]
+	mi := &file_api_skep_tunnel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1817,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1665,6 +2079,15 @@ func (x *ManagerMessage) GetFindWrites() *NodeFindWrites {
 	return nil
 }
 
+func (x *ManagerMessage) GetCopy() *NodeCopy {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_Copy); ok {
+			return x.Copy
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetAccount() string {
 	if x != nil {
 		return x.Account
@@ -1790,6 +2213,10 @@ type ManagerMessage_FindWrites struct {
 	FindWrites *NodeFindWrites `protobuf:"bytes,200,opt,name=find_writes,json=findWrites,proto3,oneof"`
 }
 
+type ManagerMessage_Copy struct {
+	Copy *NodeCopy `protobuf:"bytes,230,opt,name=copy,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1846,6 +2273,8 @@ func (*ManagerMessage_ReserveNames) isManagerMessage_Message() {}
 
 func (*ManagerMessage_FindWrites) isManagerMessage_Message() {}
 
+func (*ManagerMessage_Copy) isManagerMessage_Message() {}
+
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -1856,7 +2285,7 @@ type NodeExec struct {
 
 func (x *NodeExec) Reset() {
 	*x = NodeExec{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[20]
+	mi := &file_api_skep_tunnel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2297,7 @@ func (x *NodeExec) String() string {
 func (*NodeExec) ProtoMessage() {}
 
 func (x *NodeExec) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[20]
+	mi := &file_api_skep_tunnel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2310,7 @@ func (x *NodeExec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExec.ProtoReflect.Descriptor instead.
 func (*NodeExec) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeExec) GetTaskId() string {
@@ -1908,7 +2337,7 @@ type NodeAttach struct {
 
 func (x *NodeAttach) Reset() {
 	*x = NodeAttach{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[21]
+	mi := &file_api_skep_tunnel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +2349,7 @@ func (x *NodeAttach) String() string {
 func (*NodeAttach) ProtoMessage() {}
 
 func (x *NodeAttach) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[21]
+	mi := &file_api_skep_tunnel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +2362,7 @@ func (x *NodeAttach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAttach.ProtoReflect.Descriptor instead.
 func (*NodeAttach) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeAttach) GetTaskId() string {
@@ -1950,6 +2379,59 @@ func (x *NodeAttach) GetStreams() *TaskStreams {
 	return nil
 }
 
+type NodeCopy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tasks of one replica whose containers may have its files, newest first. The last one has them if no other does.
+	TaskIds       []string       `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	Operation     *CopyOperation `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCopy) Reset() {
+	*x = NodeCopy{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCopy) ProtoMessage() {}
+
+func (x *NodeCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
+func (*NodeCopy) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *NodeCopy) GetTaskIds() []string {
+	if x != nil {
+		return x.TaskIds
+	}
+	return nil
+}
+
+func (x *NodeCopy) GetOperation() *CopyOperation {
+	if x != nil {
+		return x.Operation
+	}
+	return nil
+}
+
 type NodeDial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -1960,7 +2442,7 @@ type NodeDial struct {
 
 func (x *NodeDial) Reset() {
 	*x = NodeDial{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	mi := &file_api_skep_tunnel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2454,7 @@ func (x *NodeDial) String() string {
 func (*NodeDial) ProtoMessage() {}
 
 func (x *NodeDial) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	mi := &file_api_skep_tunnel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2467,7 @@ func (x *NodeDial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDial.ProtoReflect.Descriptor instead.
 func (*NodeDial) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodeDial) GetTaskId() string {
@@ -2013,7 +2495,7 @@ type NodeMeasure struct {
 
 func (x *NodeMeasure) Reset() {
 	*x = NodeMeasure{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[23]
+	mi := &file_api_skep_tunnel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2507,7 @@ func (x *NodeMeasure) String() string {
 func (*NodeMeasure) ProtoMessage() {}
 
 func (x *NodeMeasure) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[23]
+	mi := &file_api_skep_tunnel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2520,7 @@ func (x *NodeMeasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeasure.ProtoReflect.Descriptor instead.
 func (*NodeMeasure) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodeMeasure) GetTaskIds() []string {
@@ -2089,7 +2571,7 @@ type NodeMessage struct {
 
 func (x *NodeMessage) Reset() {
 	*x = NodeMessage{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[24]
+	mi := &file_api_skep_tunnel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2583,7 @@ func (x *NodeMessage) String() string {
 func (*NodeMessage) ProtoMessage() {}
 
 func (x *NodeMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[24]
+	mi := &file_api_skep_tunnel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2596,7 @@ func (x *NodeMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMessage.ProtoReflect.Descriptor instead.
 func (*NodeMessage) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NodeMessage) GetMessage() isNodeMessage_Message {
@@ -2470,7 +2952,7 @@ type NodeListVolumes struct {
 
 func (x *NodeListVolumes) Reset() {
 	*x = NodeListVolumes{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[25]
+	mi := &file_api_skep_tunnel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2964,7 @@ func (x *NodeListVolumes) String() string {
 func (*NodeListVolumes) ProtoMessage() {}
 
 func (x *NodeListVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[25]
+	mi := &file_api_skep_tunnel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2977,7 @@ func (x *NodeListVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListVolumes.ProtoReflect.Descriptor instead.
 func (*NodeListVolumes) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{25}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{33}
 }
 
 // NodeVolumes describes the volumes of a paired engine.
@@ -2509,7 +2991,7 @@ type NodeVolumes struct {
 
 func (x *NodeVolumes) Reset() {
 	*x = NodeVolumes{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[26]
+	mi := &file_api_skep_tunnel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +3003,7 @@ func (x *NodeVolumes) String() string {
 func (*NodeVolumes) ProtoMessage() {}
 
 func (x *NodeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[26]
+	mi := &file_api_skep_tunnel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +3016,7 @@ func (x *NodeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVolumes.ProtoReflect.Descriptor instead.
 func (*NodeVolumes) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{26}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeVolumes) GetDefined() []string {
@@ -2560,7 +3042,7 @@ type NodeFindWrites struct {
 
 func (x *NodeFindWrites) Reset() {
 	*x = NodeFindWrites{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[27]
+	mi := &file_api_skep_tunnel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +3054,7 @@ func (x *NodeFindWrites) String() string {
 func (*NodeFindWrites) ProtoMessage() {}
 
 func (x *NodeFindWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[27]
+	mi := &file_api_skep_tunnel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +3067,7 @@ func (x *NodeFindWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFindWrites.ProtoReflect.Descriptor instead.
 func (*NodeFindWrites) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{27}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodeFindWrites) GetTaskId() string {
@@ -2627,7 +3109,7 @@ type NodeWrites struct {
 
 func (x *NodeWrites) Reset() {
 	*x = NodeWrites{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[28]
+	mi := &file_api_skep_tunnel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +3121,7 @@ func (x *NodeWrites) String() string {
 func (*NodeWrites) ProtoMessage() {}
 
 func (x *NodeWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[28]
+	mi := &file_api_skep_tunnel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +3134,7 @@ func (x *NodeWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWrites.ProtoReflect.Descriptor instead.
 func (*NodeWrites) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{28}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NodeWrites) GetUntouched() bool {
@@ -2672,7 +3154,7 @@ type NodeReadCheck struct {
 
 func (x *NodeReadCheck) Reset() {
 	*x = NodeReadCheck{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[29]
+	mi := &file_api_skep_tunnel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +3166,7 @@ func (x *NodeReadCheck) String() string {
 func (*NodeReadCheck) ProtoMessage() {}
 
 func (x *NodeReadCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[29]
+	mi := &file_api_skep_tunnel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +3179,7 @@ func (x *NodeReadCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReadCheck.ProtoReflect.Descriptor instead.
 func (*NodeReadCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{29}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *NodeReadCheck) GetTaskId() string {
@@ -2724,7 +3206,7 @@ type NodeCheck struct {
 
 func (x *NodeCheck) Reset() {
 	*x = NodeCheck{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[30]
+	mi := &file_api_skep_tunnel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +3218,7 @@ func (x *NodeCheck) String() string {
 func (*NodeCheck) ProtoMessage() {}
 
 func (x *NodeCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[30]
+	mi := &file_api_skep_tunnel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +3231,7 @@ func (x *NodeCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCheck.ProtoReflect.Descriptor instead.
 func (*NodeCheck) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{30}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NodeCheck) GetKilled() bool {
@@ -2791,7 +3273,7 @@ type NodeFailure struct {
 
 func (x *NodeFailure) Reset() {
 	*x = NodeFailure{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[31]
+	mi := &file_api_skep_tunnel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +3285,7 @@ func (x *NodeFailure) String() string {
 func (*NodeFailure) ProtoMessage() {}
 
 func (x *NodeFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[31]
+	mi := &file_api_skep_tunnel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +3298,7 @@ func (x *NodeFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFailure.ProtoReflect.Descriptor instead.
 func (*NodeFailure) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{31}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeFailure) GetCode() uint32 {
@@ -2862,7 +3344,34 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04task\x18\x01 \x01(\v2\x15.skep.v1.TaskSelectorR\x04task\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12*\n" +
 	"\x05input\x18\x03 \x01(\v2\x14.skep.v1.TunnelInputR\x05input\x12\x14\n" +
-	"\x05check\x18\x04 \x01(\bR\x05check\"\x8b\x01\n" +
+	"\x05check\x18\x04 \x01(\bR\x05check\"[\n" +
+	"\x13ListReplicasRequest\x12)\n" +
+	"\x04task\x18\x01 \x01(\v2\x15.skep.v1.TaskSelectorR\x04task\x12\x19\n" +
+	"\bone_offs\x18\x02 \x01(\bR\aoneOffs\"H\n" +
+	"\x14ListReplicasResponse\x120\n" +
+	"\breplicas\x18\x01 \x03(\v2\x14.skep.v1.CopyReplicaR\breplicas\"T\n" +
+	"\vCopyReplica\x121\n" +
+	"\bselector\x18\x01 \x01(\v2\x15.skep.v1.TaskSelectorR\bselector\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\x9a\x01\n" +
+	"\vCopyRequest\x12)\n" +
+	"\x04task\x18\x01 \x01(\v2\x15.skep.v1.TaskSelectorR\x04task\x124\n" +
+	"\toperation\x18\x02 \x01(\v2\x16.skep.v1.CopyOperationR\toperation\x12*\n" +
+	"\x05input\x18\x03 \x01(\v2\x14.skep.v1.TunnelInputR\x05input\"\x94\x01\n" +
+	"\rCopyOperation\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
+	"\bdownload\x18\x02 \x01(\v2\x15.skep.v1.CopyDownloadH\x00R\bdownload\x12-\n" +
+	"\x06upload\x18\x03 \x01(\v2\x13.skep.v1.CopyUploadH\x00R\x06uploadB\v\n" +
+	"\tdirection\"/\n" +
+	"\fCopyDownload\x12\x1f\n" +
+	"\vfollow_link\x18\x01 \x01(\bR\n" +
+	"followLink\"\x7f\n" +
+	"\n" +
+	"CopyUpload\x12\x1f\n" +
+	"\vsource_name\x18\x01 \x01(\tR\n" +
+	"sourceName\x12.\n" +
+	"\x13source_is_directory\x18\x02 \x01(\bR\x11sourceIsDirectory\x12 \n" +
+	"\fcopy_uid_gid\x18\x03 \x01(\bR\n" +
+	"copyUidGid\"\x8b\x01\n" +
 	"\vTunnelInput\x12\x14\n" +
 	"\x04data\x18\x01 \x01(\fH\x00R\x04data\x12\x12\n" +
 	"\x03end\x18\x02 \x01(\bH\x00R\x03end\x12/\n" +
@@ -2932,7 +3441,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xa4\r\n" +
+	"\x0eInviteResponse\"\xce\r\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2966,7 +3475,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x10guard_containers\x18F \x01(\v2\x1c.skep.v1.NodeGuardContainersH\x00R\x0fguardContainers\x12A\n" +
 	"\rreserve_names\x18\x96\x01 \x01(\v2\x19.skep.v1.NodeReserveNamesH\x00R\freserveNames\x12;\n" +
 	"\vfind_writes\x18\xc8\x01 \x01(\v2\x17.skep.v1.NodeFindWritesH\x00R\n" +
-	"findWrites\x12\x18\n" +
+	"findWrites\x12(\n" +
+	"\x04copy\x18\xe6\x01 \x01(\v2\x11.skep.v1.NodeCopyH\x00R\x04copy\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
@@ -2975,7 +3485,10 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"NodeAttach\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
-	"\astreams\x18\x02 \x01(\v2\x14.skep.v1.TaskStreamsR\astreams\"7\n" +
+	"\astreams\x18\x02 \x01(\v2\x14.skep.v1.TaskStreamsR\astreams\"[\n" +
+	"\bNodeCopy\x12\x19\n" +
+	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x124\n" +
+	"\toperation\x18\x02 \x01(\v2\x16.skep.v1.CopyOperationR\toperation\"7\n" +
 	"\bNodeDial\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"B\n" +
@@ -3035,7 +3548,13 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\aForward\x12\x17.skep.v1.ForwardRequest\x1a\x15.skep.v1.TunnelOutput\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x010\x01\x12M\n" +
 	"\x05Stats\x12\x15.skep.v1.StatsRequest\x1a\x16.skep.v1.StatsResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager2Q\n" +
+	"\rswarm-manager2\xc0\x01\n" +
+	"\n" +
+	"FileCopies\x12b\n" +
+	"\fListReplicas\x12\x1c.skep.v1.ListReplicasRequest\x1a\x1d.skep.v1.ListReplicasResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager\x12N\n" +
+	"\x04Copy\x12\x14.skep.v1.CopyRequest\x1a\x15.skep.v1.TunnelOutput\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager(\x010\x012Q\n" +
 	"\x06OneOff\x12G\n" +
 	"\x03Run\x12\x13.skep.v1.RunRequest\x1a\x14.skep.v1.RunResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager2\x9c\x02\n" +
@@ -3061,7 +3580,7 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 	return file_api_skep_tunnel_proto_rawDescData
 }
 
-var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_api_skep_tunnel_proto_goTypes = []any{
 	(*TaskSelector)(nil),         // 0: skep.v1.TaskSelector
 	(*ExecRequest)(nil),          // 1: skep.v1.ExecRequest
@@ -3069,148 +3588,170 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*TaskStreams)(nil),          // 3: skep.v1.TaskStreams
 	(*TerminalSize)(nil),         // 4: skep.v1.TerminalSize
 	(*ForwardRequest)(nil),       // 5: skep.v1.ForwardRequest
-	(*TunnelInput)(nil),          // 6: skep.v1.TunnelInput
-	(*TunnelOutput)(nil),         // 7: skep.v1.TunnelOutput
-	(*StatsRequest)(nil),         // 8: skep.v1.StatsRequest
-	(*StatsResponse)(nil),        // 9: skep.v1.StatsResponse
-	(*MachineStats)(nil),         // 10: skep.v1.MachineStats
-	(*TaskStats)(nil),            // 11: skep.v1.TaskStats
-	(*SilentNode)(nil),           // 12: skep.v1.SilentNode
-	(*RunRequest)(nil),           // 13: skep.v1.RunRequest
-	(*RunResponse)(nil),          // 14: skep.v1.RunResponse
-	(*ListenRequest)(nil),        // 15: skep.v1.ListenRequest
-	(*Invitation)(nil),           // 16: skep.v1.Invitation
-	(*InviteRequest)(nil),        // 17: skep.v1.InviteRequest
-	(*InviteResponse)(nil),       // 18: skep.v1.InviteResponse
-	(*ManagerMessage)(nil),       // 19: skep.v1.ManagerMessage
-	(*NodeExec)(nil),             // 20: skep.v1.NodeExec
-	(*NodeAttach)(nil),           // 21: skep.v1.NodeAttach
-	(*NodeDial)(nil),             // 22: skep.v1.NodeDial
-	(*NodeMeasure)(nil),          // 23: skep.v1.NodeMeasure
-	(*NodeMessage)(nil),          // 24: skep.v1.NodeMessage
-	(*NodeListVolumes)(nil),      // 25: skep.v1.NodeListVolumes
-	(*NodeVolumes)(nil),          // 26: skep.v1.NodeVolumes
-	(*NodeFindWrites)(nil),       // 27: skep.v1.NodeFindWrites
-	(*NodeWrites)(nil),           // 28: skep.v1.NodeWrites
-	(*NodeReadCheck)(nil),        // 29: skep.v1.NodeReadCheck
-	(*NodeCheck)(nil),            // 30: skep.v1.NodeCheck
-	(*NodeFailure)(nil),          // 31: skep.v1.NodeFailure
-	(*NodeMeasureDisk)(nil),      // 32: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil),      // 33: skep.v1.NodePruneImages
-	(*NodeKeepImages)(nil),       // 34: skep.v1.NodeKeepImages
-	(*ReadNodeImageRequest)(nil), // 35: skep.v1.ReadNodeImageRequest
-	(*NodeProbe)(nil),            // 36: skep.v1.NodeProbe
-	(*NodeListSockets)(nil),      // 37: skep.v1.NodeListSockets
-	(*NodeRequestSites)(nil),     // 38: skep.v1.NodeRequestSites
-	(*NodeTakeInventory)(nil),    // 39: skep.v1.NodeTakeInventory
-	(*NodeMoveRequest)(nil),      // 40: skep.v1.NodeMoveRequest
-	(*NodeBackupRequest)(nil),    // 41: skep.v1.NodeBackupRequest
-	(*NodeInspectMounts)(nil),    // 42: skep.v1.NodeInspectMounts
-	(*NodeCheckFolders)(nil),     // 43: skep.v1.NodeCheckFolders
-	(*NodeCreateFolders)(nil),    // 44: skep.v1.NodeCreateFolders
-	(*NodePrepareVolumes)(nil),   // 45: skep.v1.NodePrepareVolumes
-	(*NodeHandOverFiles)(nil),    // 46: skep.v1.NodeHandOverFiles
-	(*NodeRevealContainers)(nil), // 47: skep.v1.NodeRevealContainers
-	(*NodeHostRequest)(nil),      // 48: skep.v1.NodeHostRequest
-	(*NodeGuardContainers)(nil),  // 49: skep.v1.NodeGuardContainers
-	(*NodeReserveNames)(nil),     // 50: skep.v1.NodeReserveNames
-	(*EngineDisk)(nil),           // 51: skep.v1.EngineDisk
-	(*NodePrune)(nil),            // 52: skep.v1.NodePrune
-	(*NodeProbed)(nil),           // 53: skep.v1.NodeProbed
-	(*NodeSockets)(nil),          // 54: skep.v1.NodeSockets
-	(*NodeSiteAnswers)(nil),      // 55: skep.v1.NodeSiteAnswers
-	(*VolumeReport)(nil),         // 56: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),        // 57: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),      // 58: skep.v1.NodeBackupReply
-	(*NodeMounts)(nil),           // 59: skep.v1.NodeMounts
-	(*NodeFolders)(nil),          // 60: skep.v1.NodeFolders
-	(*HandedOverFiles)(nil),      // 61: skep.v1.HandedOverFiles
-	(*NodeHostReply)(nil),        // 62: skep.v1.NodeHostReply
-	(*GuardedContainers)(nil),    // 63: skep.v1.GuardedContainers
-	(*durationpb.Duration)(nil),  // 64: google.protobuf.Duration
+	(*ListReplicasRequest)(nil),  // 6: skep.v1.ListReplicasRequest
+	(*ListReplicasResponse)(nil), // 7: skep.v1.ListReplicasResponse
+	(*CopyReplica)(nil),          // 8: skep.v1.CopyReplica
+	(*CopyRequest)(nil),          // 9: skep.v1.CopyRequest
+	(*CopyOperation)(nil),        // 10: skep.v1.CopyOperation
+	(*CopyDownload)(nil),         // 11: skep.v1.CopyDownload
+	(*CopyUpload)(nil),           // 12: skep.v1.CopyUpload
+	(*TunnelInput)(nil),          // 13: skep.v1.TunnelInput
+	(*TunnelOutput)(nil),         // 14: skep.v1.TunnelOutput
+	(*StatsRequest)(nil),         // 15: skep.v1.StatsRequest
+	(*StatsResponse)(nil),        // 16: skep.v1.StatsResponse
+	(*MachineStats)(nil),         // 17: skep.v1.MachineStats
+	(*TaskStats)(nil),            // 18: skep.v1.TaskStats
+	(*SilentNode)(nil),           // 19: skep.v1.SilentNode
+	(*RunRequest)(nil),           // 20: skep.v1.RunRequest
+	(*RunResponse)(nil),          // 21: skep.v1.RunResponse
+	(*ListenRequest)(nil),        // 22: skep.v1.ListenRequest
+	(*Invitation)(nil),           // 23: skep.v1.Invitation
+	(*InviteRequest)(nil),        // 24: skep.v1.InviteRequest
+	(*InviteResponse)(nil),       // 25: skep.v1.InviteResponse
+	(*ManagerMessage)(nil),       // 26: skep.v1.ManagerMessage
+	(*NodeExec)(nil),             // 27: skep.v1.NodeExec
+	(*NodeAttach)(nil),           // 28: skep.v1.NodeAttach
+	(*NodeCopy)(nil),             // 29: skep.v1.NodeCopy
+	(*NodeDial)(nil),             // 30: skep.v1.NodeDial
+	(*NodeMeasure)(nil),          // 31: skep.v1.NodeMeasure
+	(*NodeMessage)(nil),          // 32: skep.v1.NodeMessage
+	(*NodeListVolumes)(nil),      // 33: skep.v1.NodeListVolumes
+	(*NodeVolumes)(nil),          // 34: skep.v1.NodeVolumes
+	(*NodeFindWrites)(nil),       // 35: skep.v1.NodeFindWrites
+	(*NodeWrites)(nil),           // 36: skep.v1.NodeWrites
+	(*NodeReadCheck)(nil),        // 37: skep.v1.NodeReadCheck
+	(*NodeCheck)(nil),            // 38: skep.v1.NodeCheck
+	(*NodeFailure)(nil),          // 39: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil),      // 40: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil),      // 41: skep.v1.NodePruneImages
+	(*NodeKeepImages)(nil),       // 42: skep.v1.NodeKeepImages
+	(*ReadNodeImageRequest)(nil), // 43: skep.v1.ReadNodeImageRequest
+	(*NodeProbe)(nil),            // 44: skep.v1.NodeProbe
+	(*NodeListSockets)(nil),      // 45: skep.v1.NodeListSockets
+	(*NodeRequestSites)(nil),     // 46: skep.v1.NodeRequestSites
+	(*NodeTakeInventory)(nil),    // 47: skep.v1.NodeTakeInventory
+	(*NodeMoveRequest)(nil),      // 48: skep.v1.NodeMoveRequest
+	(*NodeBackupRequest)(nil),    // 49: skep.v1.NodeBackupRequest
+	(*NodeInspectMounts)(nil),    // 50: skep.v1.NodeInspectMounts
+	(*NodeCheckFolders)(nil),     // 51: skep.v1.NodeCheckFolders
+	(*NodeCreateFolders)(nil),    // 52: skep.v1.NodeCreateFolders
+	(*NodePrepareVolumes)(nil),   // 53: skep.v1.NodePrepareVolumes
+	(*NodeHandOverFiles)(nil),    // 54: skep.v1.NodeHandOverFiles
+	(*NodeRevealContainers)(nil), // 55: skep.v1.NodeRevealContainers
+	(*NodeHostRequest)(nil),      // 56: skep.v1.NodeHostRequest
+	(*NodeGuardContainers)(nil),  // 57: skep.v1.NodeGuardContainers
+	(*NodeReserveNames)(nil),     // 58: skep.v1.NodeReserveNames
+	(*EngineDisk)(nil),           // 59: skep.v1.EngineDisk
+	(*NodePrune)(nil),            // 60: skep.v1.NodePrune
+	(*NodeProbed)(nil),           // 61: skep.v1.NodeProbed
+	(*NodeSockets)(nil),          // 62: skep.v1.NodeSockets
+	(*NodeSiteAnswers)(nil),      // 63: skep.v1.NodeSiteAnswers
+	(*VolumeReport)(nil),         // 64: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),        // 65: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),      // 66: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),           // 67: skep.v1.NodeMounts
+	(*NodeFolders)(nil),          // 68: skep.v1.NodeFolders
+	(*HandedOverFiles)(nil),      // 69: skep.v1.HandedOverFiles
+	(*NodeHostReply)(nil),        // 70: skep.v1.NodeHostReply
+	(*GuardedContainers)(nil),    // 71: skep.v1.GuardedContainers
+	(*durationpb.Duration)(nil),  // 72: google.protobuf.Duration
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
 	2,  // 1: skep.v1.ExecRequest.command:type_name -> skep.v1.ExecCommand
-	6,  // 2: skep.v1.ExecRequest.input:type_name -> skep.v1.TunnelInput
+	13, // 2: skep.v1.ExecRequest.input:type_name -> skep.v1.TunnelInput
 	4,  // 3: skep.v1.ExecCommand.terminal:type_name -> skep.v1.TerminalSize
 	4,  // 4: skep.v1.TaskStreams.terminal:type_name -> skep.v1.TerminalSize
 	0,  // 5: skep.v1.ForwardRequest.task:type_name -> skep.v1.TaskSelector
-	6,  // 6: skep.v1.ForwardRequest.input:type_name -> skep.v1.TunnelInput
-	4,  // 7: skep.v1.TunnelInput.resize:type_name -> skep.v1.TerminalSize
-	11, // 8: skep.v1.StatsResponse.tasks:type_name -> skep.v1.TaskStats
-	12, // 9: skep.v1.StatsResponse.silent_nodes:type_name -> skep.v1.SilentNode
-	10, // 10: skep.v1.StatsResponse.machines:type_name -> skep.v1.MachineStats
-	16, // 11: skep.v1.InviteRequest.invitation:type_name -> skep.v1.Invitation
-	6,  // 12: skep.v1.ManagerMessage.input:type_name -> skep.v1.TunnelInput
-	20, // 13: skep.v1.ManagerMessage.exec:type_name -> skep.v1.NodeExec
-	22, // 14: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
-	21, // 15: skep.v1.ManagerMessage.attach:type_name -> skep.v1.NodeAttach
-	23, // 16: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
-	32, // 17: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
-	33, // 18: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
-	34, // 19: skep.v1.ManagerMessage.keep_images:type_name -> skep.v1.NodeKeepImages
-	35, // 20: skep.v1.ManagerMessage.read_image:type_name -> skep.v1.ReadNodeImageRequest
-	25, // 21: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
-	36, // 22: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
-	37, // 23: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
-	38, // 24: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
-	29, // 25: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
-	39, // 26: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
-	40, // 27: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
-	41, // 28: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
-	42, // 29: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
-	43, // 30: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
-	44, // 31: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
-	45, // 32: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
-	46, // 33: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
-	47, // 34: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
-	48, // 35: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
-	49, // 36: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
-	50, // 37: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
-	27, // 38: skep.v1.ManagerMessage.find_writes:type_name -> skep.v1.NodeFindWrites
-	2,  // 39: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 40: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	31, // 41: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 42: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 43: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	51, // 44: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	52, // 45: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 46: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	53, // 47: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	54, // 48: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
-	55, // 49: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
-	30, // 50: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	56, // 51: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	57, // 52: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	58, // 53: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	59, // 54: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
-	28, // 55: skep.v1.NodeMessage.writes:type_name -> skep.v1.NodeWrites
-	60, // 56: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
-	61, // 57: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
-	62, // 58: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
-	63, // 59: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
-	64, // 60: skep.v1.NodeFindWrites.deploy_age:type_name -> google.protobuf.Duration
-	64, // 61: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
-	1,  // 62: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 63: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 64: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 65: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 66: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 67: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 68: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 69: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 70: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 71: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 72: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 73: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 74: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 75: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	69, // [69:76] is the sub-list for method output_type
-	62, // [62:69] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	13, // 6: skep.v1.ForwardRequest.input:type_name -> skep.v1.TunnelInput
+	0,  // 7: skep.v1.ListReplicasRequest.task:type_name -> skep.v1.TaskSelector
+	8,  // 8: skep.v1.ListReplicasResponse.replicas:type_name -> skep.v1.CopyReplica
+	0,  // 9: skep.v1.CopyReplica.selector:type_name -> skep.v1.TaskSelector
+	0,  // 10: skep.v1.CopyRequest.task:type_name -> skep.v1.TaskSelector
+	10, // 11: skep.v1.CopyRequest.operation:type_name -> skep.v1.CopyOperation
+	13, // 12: skep.v1.CopyRequest.input:type_name -> skep.v1.TunnelInput
+	11, // 13: skep.v1.CopyOperation.download:type_name -> skep.v1.CopyDownload
+	12, // 14: skep.v1.CopyOperation.upload:type_name -> skep.v1.CopyUpload
+	4,  // 15: skep.v1.TunnelInput.resize:type_name -> skep.v1.TerminalSize
+	18, // 16: skep.v1.StatsResponse.tasks:type_name -> skep.v1.TaskStats
+	19, // 17: skep.v1.StatsResponse.silent_nodes:type_name -> skep.v1.SilentNode
+	17, // 18: skep.v1.StatsResponse.machines:type_name -> skep.v1.MachineStats
+	23, // 19: skep.v1.InviteRequest.invitation:type_name -> skep.v1.Invitation
+	13, // 20: skep.v1.ManagerMessage.input:type_name -> skep.v1.TunnelInput
+	27, // 21: skep.v1.ManagerMessage.exec:type_name -> skep.v1.NodeExec
+	30, // 22: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
+	28, // 23: skep.v1.ManagerMessage.attach:type_name -> skep.v1.NodeAttach
+	31, // 24: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
+	40, // 25: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
+	41, // 26: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
+	42, // 27: skep.v1.ManagerMessage.keep_images:type_name -> skep.v1.NodeKeepImages
+	43, // 28: skep.v1.ManagerMessage.read_image:type_name -> skep.v1.ReadNodeImageRequest
+	33, // 29: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
+	44, // 30: skep.v1.ManagerMessage.probe:type_name -> skep.v1.NodeProbe
+	45, // 31: skep.v1.ManagerMessage.list_sockets:type_name -> skep.v1.NodeListSockets
+	46, // 32: skep.v1.ManagerMessage.request_sites:type_name -> skep.v1.NodeRequestSites
+	37, // 33: skep.v1.ManagerMessage.read_check:type_name -> skep.v1.NodeReadCheck
+	47, // 34: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
+	48, // 35: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
+	49, // 36: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
+	50, // 37: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
+	51, // 38: skep.v1.ManagerMessage.check_folders:type_name -> skep.v1.NodeCheckFolders
+	52, // 39: skep.v1.ManagerMessage.create_folders:type_name -> skep.v1.NodeCreateFolders
+	53, // 40: skep.v1.ManagerMessage.prepare_volumes:type_name -> skep.v1.NodePrepareVolumes
+	54, // 41: skep.v1.ManagerMessage.hand_over_files:type_name -> skep.v1.NodeHandOverFiles
+	55, // 42: skep.v1.ManagerMessage.reveal_containers:type_name -> skep.v1.NodeRevealContainers
+	56, // 43: skep.v1.ManagerMessage.host:type_name -> skep.v1.NodeHostRequest
+	57, // 44: skep.v1.ManagerMessage.guard_containers:type_name -> skep.v1.NodeGuardContainers
+	58, // 45: skep.v1.ManagerMessage.reserve_names:type_name -> skep.v1.NodeReserveNames
+	35, // 46: skep.v1.ManagerMessage.find_writes:type_name -> skep.v1.NodeFindWrites
+	29, // 47: skep.v1.ManagerMessage.copy:type_name -> skep.v1.NodeCopy
+	2,  // 48: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 49: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	10, // 50: skep.v1.NodeCopy.operation:type_name -> skep.v1.CopyOperation
+	39, // 51: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	14, // 52: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	16, // 53: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	59, // 54: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	60, // 55: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	34, // 56: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	61, // 57: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	62, // 58: skep.v1.NodeMessage.sockets:type_name -> skep.v1.NodeSockets
+	63, // 59: skep.v1.NodeMessage.site_answers:type_name -> skep.v1.NodeSiteAnswers
+	38, // 60: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	64, // 61: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	65, // 62: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	66, // 63: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	67, // 64: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	36, // 65: skep.v1.NodeMessage.writes:type_name -> skep.v1.NodeWrites
+	68, // 66: skep.v1.NodeMessage.folders:type_name -> skep.v1.NodeFolders
+	69, // 67: skep.v1.NodeMessage.handed_over_files:type_name -> skep.v1.HandedOverFiles
+	70, // 68: skep.v1.NodeMessage.host:type_name -> skep.v1.NodeHostReply
+	71, // 69: skep.v1.NodeMessage.guarded_containers:type_name -> skep.v1.GuardedContainers
+	72, // 70: skep.v1.NodeFindWrites.deploy_age:type_name -> google.protobuf.Duration
+	72, // 71: skep.v1.NodeCheck.run_time:type_name -> google.protobuf.Duration
+	1,  // 72: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 73: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	15, // 74: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	6,  // 75: skep.v1.FileCopies.ListReplicas:input_type -> skep.v1.ListReplicasRequest
+	9,  // 76: skep.v1.FileCopies.Copy:input_type -> skep.v1.CopyRequest
+	20, // 77: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	22, // 78: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	24, // 79: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	32, // 80: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	14, // 81: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	14, // 82: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	16, // 83: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	7,  // 84: skep.v1.FileCopies.ListReplicas:output_type -> skep.v1.ListReplicasResponse
+	14, // 85: skep.v1.FileCopies.Copy:output_type -> skep.v1.TunnelOutput
+	21, // 86: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	23, // 87: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	25, // 88: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	26, // 89: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	81, // [81:90] is the sub-list for method output_type
+	72, // [72:81] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -3230,13 +3771,17 @@ func file_api_skep_tunnel_proto_init() {
 	file_api_skep_network_check_proto_init()
 	file_api_skep_site_check_proto_init()
 	file_api_skep_volume_move_proto_init()
-	file_api_skep_tunnel_proto_msgTypes[6].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[10].OneofWrappers = []any{
+		(*CopyOperation_Download)(nil),
+		(*CopyOperation_Upload)(nil),
+	}
+	file_api_skep_tunnel_proto_msgTypes[13].OneofWrappers = []any{
 		(*TunnelInput_Data)(nil),
 		(*TunnelInput_End)(nil),
 		(*TunnelInput_Resize)(nil),
 		(*TunnelInput_Signal)(nil),
 	}
-	file_api_skep_tunnel_proto_msgTypes[7].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[14].OneofWrappers = []any{
 		(*TunnelOutput_Started)(nil),
 		(*TunnelOutput_Stdout)(nil),
 		(*TunnelOutput_Stderr)(nil),
@@ -3244,7 +3789,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*TunnelOutput_End)(nil),
 		(*TunnelOutput_Exit)(nil),
 	}
-	file_api_skep_tunnel_proto_msgTypes[19].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[26].OneofWrappers = []any{
 		(*ManagerMessage_Input)(nil),
 		(*ManagerMessage_Exec)(nil),
 		(*ManagerMessage_Dial)(nil),
@@ -3273,8 +3818,9 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_GuardContainers)(nil),
 		(*ManagerMessage_ReserveNames)(nil),
 		(*ManagerMessage_FindWrites)(nil),
+		(*ManagerMessage_Copy)(nil),
 	}
-	file_api_skep_tunnel_proto_msgTypes[24].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[32].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
 		(*NodeMessage_Failure)(nil),
 		(*NodeMessage_Output)(nil),
@@ -3304,9 +3850,9 @@ func file_api_skep_tunnel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_tunnel_proto_rawDesc), len(file_api_skep_tunnel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   40,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_api_skep_tunnel_proto_goTypes,
 		DependencyIndexes: file_api_skep_tunnel_proto_depIdxs,

@@ -196,6 +196,149 @@ var Tunnel_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	FileCopies_ListReplicas_FullMethodName = "/skep.v1.FileCopies/ListReplicas"
+	FileCopies_Copy_FullMethodName         = "/skep.v1.FileCopies/Copy"
+)
+
+// FileCopiesClient is the client API for FileCopies service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// FileCopies copies files into and out of the containers of a service, also of a stopped one.
+type FileCopiesClient interface {
+	// ListReplicas returns the replicas that a copy can address, the running ones first.
+	ListReplicas(ctx context.Context, in *ListReplicasRequest, opts ...grpc.CallOption) (*ListReplicasResponse, error)
+	// Copy carries one tar archive, as input or as stdout. The stream succeeds only after an output with the exit status.
+	Copy(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CopyRequest, TunnelOutput], error)
+}
+
+type fileCopiesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewFileCopiesClient(cc grpc.ClientConnInterface) FileCopiesClient {
+	return &fileCopiesClient{cc}
+}
+
+func (c *fileCopiesClient) ListReplicas(ctx context.Context, in *ListReplicasRequest, opts ...grpc.CallOption) (*ListReplicasResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListReplicasResponse)
+	err := c.cc.Invoke(ctx, FileCopies_ListReplicas_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *fileCopiesClient) Copy(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[CopyRequest, TunnelOutput], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &FileCopies_ServiceDesc.Streams[0], FileCopies_Copy_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CopyRequest, TunnelOutput]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type FileCopies_CopyClient = grpc.BidiStreamingClient[CopyRequest, TunnelOutput]
+
+// FileCopiesServer is the server API for FileCopies service.
+// All implementations must embed UnimplementedFileCopiesServer
+// for forward compatibility.
+//
+// FileCopies copies files into and out of the containers of a service, also of a stopped one.
+type FileCopiesServer interface {
+	// ListReplicas returns the replicas that a copy can address, the running ones first.
+	ListReplicas(context.Context, *ListReplicasRequest) (*ListReplicasResponse, error)
+	// Copy carries one tar archive, as input or as stdout. The stream succeeds only after an output with the exit status.
+	Copy(grpc.BidiStreamingServer[CopyRequest, TunnelOutput]) error
+	mustEmbedUnimplementedFileCopiesServer()
+}
+
+// UnimplementedFileCopiesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedFileCopiesServer struct{}
+
+func (UnimplementedFileCopiesServer) ListReplicas(context.Context, *ListReplicasRequest) (*ListReplicasResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListReplicas not implemented")
+}
+func (UnimplementedFileCopiesServer) Copy(grpc.BidiStreamingServer[CopyRequest, TunnelOutput]) error {
+	return status.Error(codes.Unimplemented, "method Copy not implemented")
+}
+func (UnimplementedFileCopiesServer) mustEmbedUnimplementedFileCopiesServer() {}
+func (UnimplementedFileCopiesServer) testEmbeddedByValue()                    {}
+
+// UnsafeFileCopiesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to FileCopiesServer will
+// result in compilation errors.
+type UnsafeFileCopiesServer interface {
+	mustEmbedUnimplementedFileCopiesServer()
+}
+
+func RegisterFileCopiesServer(s grpc.ServiceRegistrar, srv FileCopiesServer) {
+	// If the following call panics, it indicates UnimplementedFileCopiesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&FileCopies_ServiceDesc, srv)
+}
+
+func _FileCopies_ListReplicas_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListReplicasRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FileCopiesServer).ListReplicas(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FileCopies_ListReplicas_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FileCopiesServer).ListReplicas(ctx, req.(*ListReplicasRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _FileCopies_Copy_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(FileCopiesServer).Copy(&grpc.GenericServerStream[CopyRequest, TunnelOutput]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type FileCopies_CopyServer = grpc.BidiStreamingServer[CopyRequest, TunnelOutput]
+
+// FileCopies_ServiceDesc is the grpc.ServiceDesc for FileCopies service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var FileCopies_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skep.v1.FileCopies",
+	HandlerType: (*FileCopiesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ListReplicas",
+			Handler:    _FileCopies_ListReplicas_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Copy",
+			Handler:       _FileCopies_Copy_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
+	Metadata: "api/skep/tunnel.proto",
+}
+
+const (
 	OneOff_Run_FullMethodName = "/skep.v1.OneOff/Run"
 )
 

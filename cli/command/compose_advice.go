@@ -42,8 +42,6 @@ func ComposeVerbAdvice(verb string) string {
 		return "use 'swarmctl stats', or 'swarmctl exec SERVICE ps'"
 	case "attach":
 		return "use 'swarmctl logs -f SERVICE', or 'swarmctl exec SERVICE sh'"
-	case "cp":
-		return "use 'swarmctl exec -T SERVICE cat PATH >FILE', or 'swarmctl exec -T SERVICE tee PATH <FILE'"
 	case "wait":
 		return "'swarmctl service wait STACK_SERVICE' waits until a job has completed"
 	case "config", "convert":
@@ -60,7 +58,7 @@ func ComposeVerbAdvice(verb string) string {
 
 // UnsupportedFlagAdvice returns the nearest way to do what a flag of Compose does in the command c, or "".
 func UnsupportedFlagAdvice(c *cobra.Command, flag string) string {
-	const everyVerb = "up plan status ps logs exec run stop start restart"
+	const everyVerb = "up plan status ps logs exec cp run stop start restart"
 	for _, row := range []struct{ verbs, flags, advice string }{
 		{"up stop restart", "-t --timeout", "set stop_grace_period in the files; --wait-timeout limits the whole command"},
 		{"up", "--scale", ComposeVerbAdvice("scale")},
@@ -84,7 +82,7 @@ func UnsupportedFlagAdvice(c *cobra.Command, flag string) string {
 		{"run", "-v --volume --env-from-file", "set it in the files, in a service with a profile, and run that service"},
 		{"run", "--pull --remove-orphans", "pass it to 'swarmctl up' first"},
 		{"run", "--name -l --label -q --quiet --quiet-build --quiet-pull", "leave it out"},
-		{"status ps logs exec run", "--dry-run", "only 'swarmctl plan' previews a change"},
+		{"status ps logs exec cp run", "--dry-run", "only 'swarmctl plan' previews a change"},
 		{"config", "-f -p -q --quiet --services --images --volumes --format", ComposeVerbAdvice("config")},
 		{everyVerb, "--project-directory", "run the command in that folder"},
 		{everyVerb, "--ansi --progress --parallel --compatibility", "leave it out"},

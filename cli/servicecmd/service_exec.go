@@ -64,6 +64,9 @@ running task. The exit status is the command's, or 125 if that is unknown.`,
 
 // CommandResult turns the outcome of a remote command into swarmctl's own.
 func CommandResult(ctx context.Context, a *command.App, status int, err error) error {
+	if missing, isMissing := errors.AsType[*missingProgramError](err); isMissing {
+		return command.Exitf(missing.status, "%s", a.Conn.ErrorText(err))
+	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return command.Exitf(command.ExitInterrupted, "interrupted")
@@ -118,7 +121,9 @@ func Exec(interrupted context.Context, a *command.App, target string, command *s
 	if err != nil {
 		return 0, err
 	}
-	finished, restore := connectStreams(a.Console, session, command.GetStdin(), command.GetTerminal() != nil, cancel)
+	console, stdout := *a.Console, &outputHead{Writer: a.Out}
+	console.Out = stdout
+	finished, restore := connectStreams(&console, session, command.GetStdin(), command.GetTerminal() != nil, cancel)
 	defer restore()
 	// This must not depend on the loop below, which blocks while the connection is stalled.
 	defer context.AfterFunc(interrupted, func() { time.AfterFunc(interruptGrace, func() { cancel(nil) }) })()
@@ -126,7 +131,7 @@ func Exec(interrupted context.Context, a *command.App, target string, command *s
 		select {
 		case end := <-finished:
 			if end.err == nil {
-				return end.status, nil
+				return end.status, findMissingProgram(command.GetArgv()[0], end.status, string(stdout.head))
 			}
 			if ctx.Err() != nil {
 				return 0, context.Cause(ctx)

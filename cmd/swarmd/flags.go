@@ -128,7 +128,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process or none; with --engine it defaults to none")
 	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets (NAME.sock) of CSI drivers and secret providers")
 	f.StringVar(&o.defaultTaskUser, "default-task-user", "", "`USER[:GROUP]` that runs process tasks whose service sets no user (default: the user of swarmd)")
-	f.BoolVar(&o.noExec, "no-exec", false, "refuse 'swarmctl service exec' and 'port-forward' into this node's tasks")
+	f.BoolVar(&o.noExec, "no-exec", false, "refuse 'swarmctl exec', 'cp' and 'port-forward' into this node's tasks")
 	f.StringVar(&o.gossip, "gossip", "auto", "`MODE` of the gossip seed on port 7946, which Docker Engines use to discover each other: auto, on or off")
 	f.BoolVar(&o.autolock, "autolock", false, "require an unlock key to restart the managers of a new swarm; see 'swarmctl cluster unlock-key'")
 	f.StringVar(&o.unlockKey, "unlock-key", "", "unlock `KEY` of a locked manager; visible in the process list, so prefer $"+unlockKeyVariable+" or a file")

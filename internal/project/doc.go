@@ -5,6 +5,7 @@
 //   - placement decides on which machine a single service runs.
 //   - hostsettings gives a container the settings that a swarm service cannot have, such as devices.
 //   - keptfiles lets a replica keep the files outside its volumes.
+//   - filecopy copies files into and out of a service, as "docker compose cp" does.
 //   - reservednames keeps "docker compose up" from starting a second writer on a service's data.
 //   - ownnames lets a replica resolve its own names from its start.
 //

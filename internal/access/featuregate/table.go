@@ -472,6 +472,8 @@ func operations() []Feature {
 		RPCs: []RPC{
 			{skep.Tunnel_Exec_FullMethodName, Read, rights.Executors, Routine},
 			{skep.Tunnel_Forward_FullMethodName, Read, rights.Executors, Routine},
+			{skep.FileCopies_ListReplicas_FullMethodName, Read, rights.Executors, Routine},
+			{skep.FileCopies_Copy_FullMethodName, Read, rights.Executors, Routine},
 			{skep.Tunnel_Stats_FullMethodName, Read, rights.Everyone, Routine},
 		},
 		OpenRPCs: []RPC{

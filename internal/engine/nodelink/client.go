@@ -18,11 +18,13 @@ const (
 	// Window is the number of input chunks that may be unacknowledged. They fit gRPC's flow control
 	// window, so signals are never queued behind them.
 	Window = 24
+	// CopyAction is the action in the audit entry of a copy.
+	CopyAction = "cp"
 )
 
 var errNoExitStatus = errors.New("the stream ended without an exit status")
 
-// Session is the caller's side of a command or a forwarded connection. Canceling its context ends it.
+// Session is the caller's side of a command, a copy or a forwarded connection. Canceling its context ends it.
 type Session struct {
 	ctx  context.Context
 	recv func() (*skep.TunnelOutput, error)
@@ -49,6 +51,15 @@ func Attach(ctx context.Context, client skep.JobStreamsClient, first *skep.Attac
 		return nil, err
 	}
 	return begin(stream, first, func(in *skep.TunnelInput) *skep.AttachRequest { return &skep.AttachRequest{Input: in} })
+}
+
+// Copy starts to copy a tar archive into or out of a container.
+func Copy(ctx context.Context, client skep.FileCopiesClient, first *skep.CopyRequest) (*Session, error) {
+	stream, err := client.Copy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return begin(stream, first, func(in *skep.TunnelInput) *skep.CopyRequest { return &skep.CopyRequest{Input: in} })
 }
 
 // Forward opens a connection.

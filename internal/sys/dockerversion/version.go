@@ -29,6 +29,9 @@ func since(version string, release ...int) bool {
 // listed as insecure.
 func NeedsAllAddressesInsecure(version string) bool { return since(version, 29, 8, 2) }
 
+// ConfinesCopies reports whether the version is known to keep a container from redirecting "docker cp" to the host's files.
+func ConfinesCopies(version string) bool { return since(version, 29, 5, 1) }
+
 // AllowsNftables reports whether the version is known to support the nftables firewall backend in a swarm.
 func AllowsNftables(version string) bool { return since(version, 29, 10) }
 

@@ -24,3 +24,12 @@ func TestVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestConfinesCopies(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[string]bool{"20.10.24+dfsg1": false, "29.5.0": false, "29.5.1": true, "29.10.2": true, "dev": false, "": false} {
+		if got := ConfinesCopies(version); got != want {
+			t.Errorf("%q: got %v", version, got)
+		}
+	}
+}

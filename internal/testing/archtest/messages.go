@@ -23,6 +23,7 @@ var messageReaders = []string{
 	"internal/move/movenode/move.go",
 	// The words of a Docker Engine.
 	"cli/stackcmd/proxy.go",
+	"cli/servicecmd/missing_program.go",
 	"cli/servicecmd/service_run_network.go",
 	"internal/project/keptfiles/sources.go",
 	"internal/health/explain/missingpath.go",

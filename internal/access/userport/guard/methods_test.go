@@ -38,7 +38,8 @@ const (
 		StackHistory/ReadRevision StackHistory/FinishRevision StackHistory/RemoveRevisions
 		Registries/ResolveImage Schedules/RunJob Schedules/SuspendJob JobRuns/StopRun
 		Images/ListImageNodes Images/FindImage Images/UploadLayer Images/CommitImage`
-	forExec = `Tunnel/Exec Tunnel/Forward OneOff/Run HeldJobs/CreateHeldJob HeldJobs/StartHeldJob JobStreams/Attach`
+	forExec = `Tunnel/Exec Tunnel/Forward OneOff/Run HeldJobs/CreateHeldJob HeldJobs/StartHeldJob JobStreams/Attach
+		FileCopies/ListReplicas FileCopies/Copy`
 )
 
 // Deployer returns a caller who deploys the stack shop.

@@ -330,7 +330,10 @@ func TestExecNeedsTasksThatTheCallerCouldDeploy(t *testing.T) {
 		"plain": "", "root": "--allow-bind-add /", "updating": "--allow-bind-add /", "bank": "not found", "missing": "not found",
 	} {
 		selector := &skep.TaskSelector{ServiceId: id}
-		for _, request := range []proto.Message{&skep.ExecRequest{Task: selector}, &skep.ForwardRequest{Task: selector}} {
+		for _, request := range []proto.Message{
+			&skep.ExecRequest{Task: selector}, &skep.ForwardRequest{Task: selector},
+			&skep.CopyRequest{Task: selector}, &skep.ListReplicasRequest{Task: selector},
+		} {
 			wantError(t, id, checkRequest(caller, s, request), want)
 		}
 	}

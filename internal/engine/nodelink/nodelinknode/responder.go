@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// MaxSessions bounds a node's commands and forwarded connections together.
+	// MaxSessions bounds a node's commands, copies and forwarded connections together.
 	MaxSessions = 100
 	// maxQueries bounds the concurrent requests that have a single reply.
 	maxQueries = 16
@@ -57,7 +57,9 @@ type Config struct {
 	Reveal func(context.Context, *skep.NodeRevealContainers) error
 	// ReadImage writes an image of the engine. It is nil without a paired engine.
 	ReadImage func(context.Context, *skep.ReadNodeImageRequest, io.Writer) error
-	// NoExec refuses commands, forwarded connections and input for one-off tasks.
+	// Copy passes a tar archive into or out of the container of a task. It is nil without a paired engine.
+	Copy func(ctx context.Context, request *skep.NodeCopy, in io.Reader, out io.Writer) error
+	// NoExec refuses commands, copies, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
 }
@@ -185,6 +187,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.enter(ctx, account, m.Dial.GetTaskId(), func(t nodelink.Task) error { return s.forward(ctx, t, m.Dial) })
 	case *skep.ManagerMessage_Attach:
 		return r.attach(ctx, s, account, m.Attach)
+	case *skep.ManagerMessage_Copy:
+		return r.copyFiles(ctx, s, account, m.Copy)
 	case *skep.ManagerMessage_Backup:
 		return r.backup(ctx, s, m.Backup)
 	case *skep.ManagerMessage_ReadImage:
@@ -220,12 +224,17 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 	return model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")
 }
 
-// enter runs a session in a task.
-func (r *Responder) enter(ctx context.Context, account, taskID string, run func(nodelink.Task) error) error {
+// acquireSession admits a session that reaches into a task. The caller must release its slot.
+func (r *Responder) acquireSession(account string) error {
 	if r.cfg.NoExec {
 		return model.Errorf(model.Precondition, "its swarmd runs with --no-exec: choose a task on another node")
 	}
-	if err := r.sessions.acquire(account); err != nil {
+	return r.sessions.acquire(account)
+}
+
+// enter runs a session in a task.
+func (r *Responder) enter(ctx context.Context, account, taskID string, run func(nodelink.Task) error) error {
+	if err := r.acquireSession(account); err != nil {
 		return err
 	}
 	defer r.sessions.release(account)

@@ -16,6 +16,7 @@ func TestOneUserLeavesSlotsForOthers(t *testing.T) {
 		request *skep.ManagerMessage
 	}{
 		"exec":    {&r.sessions, &skep.ManagerMessage{Message: &skep.ManagerMessage_Exec{}}},
+		"copy":    {&r.sessions, &skep.ManagerMessage{Message: &skep.ManagerMessage_Copy{}}},
 		"forward": {&r.sessions, &skep.ManagerMessage{Message: &skep.ManagerMessage_Dial{}}},
 		"stats":   {&r.queries, &skep.ManagerMessage{Message: &skep.ManagerMessage_Measure{}}},
 	} {

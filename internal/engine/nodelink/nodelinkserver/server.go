@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"skep/api/skep"
+	"skep/internal/engine/nodelink"
 	"skep/internal/service/describe"
 	"skep/model"
 	"skep/store"
@@ -111,7 +112,7 @@ func (s *Server) relay(ctx context.Context, c session) error {
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, errNoSwarmd):
+	case errors.Is(err, errNoSwarmd) && c.action != nodelink.CopyAction:
 		err = fmt.Errorf("%w%s", err, sshAdvice(c.target))
 	}
 	return fmt.Errorf("task %s on node %s: %w", name, host, err)

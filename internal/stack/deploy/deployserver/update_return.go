@@ -18,6 +18,7 @@ import (
 	"skep/internal/backup/restic"
 	"skep/internal/data/claims"
 	"skep/internal/data/imagevolume"
+	"skep/internal/engine/nodelink"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/sitehold"
 	"skep/internal/stack/lookup"
@@ -87,7 +88,7 @@ func returnObstacle(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 	return cmp.Or(otherSession(s, u), otherWriter(s, u, judged))
 }
 
-// otherSession describes an exec or port-forward session that has been open in a task since the backup's last pass, or
+// otherSession describes an exec, cp or port-forward session that has been open in a task since the backup's last pass, or
 // returns "". Such a session may have written data. A manager records a session in the audit log when it begins, and records
 // all open sessions again once the visitors are held.
 func otherSession(s *store.Snapshot, u *skep.UnattendedUpdate) string {
@@ -102,9 +103,10 @@ func otherSession(s *store.Snapshot, u *skep.UnattendedUpdate) string {
 		if entry.Type != skep.AuditEntry_SESSION {
 			continue
 		}
+		endsWithTask := entry.Action != nodelink.CopyAction // a copy also reaches a stopped container
 		precedesDeploy := !isDeployed || at.Before(d.StartedAt.AsTime())
 		for _, part := range u.Draft.Services {
-			endedBeforeBackup := precedesDeploy && slices.Contains(u.Stopped, part.Name)
+			endedBeforeBackup := precedesDeploy && endsWithTask && slices.Contains(u.Stopped, part.Name)
 			if endedBeforeBackup || slices.Contains(u.Untouched, part.Name) {
 				continue
 			}

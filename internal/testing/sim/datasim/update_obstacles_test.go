@@ -69,6 +69,18 @@ func TestSessionPreventsTheReturn(t *testing.T) {
 	}
 }
 
+func TestCopyIntoAStoppedTaskPreventsTheReturn(t *testing.T) {
+	t.Parallel()
+	inProject(t, "during the last pass", nil, func(w *updateWorld) {
+		w.startUpdate(migratesAndDies)
+		w.reach(skep.UnattendedUpdate_HOLDING)
+		entry, err := state.AuditResource(state.AuditKind, 1, &skep.AuditEntry{Type: skep.AuditEntry_SESSION, Action: "cp", Detail: `web.1: to "/data"`})
+		w.must(err)
+		w.Do(w, func(tx *store.Tx) error { return collection.Put(tx, entry) })
+		w.expectEnd(skep.UnattendedUpdate_NEEDS_OWNER, "because 'swarmctl cp' has reached service")
+	})
+}
+
 func TestDumpThatMayOmitADatabase(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -1,0 +1,59 @@
+package filecopynode
+
+import (
+	"context"
+	"io"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+	"skep/internal/engine/localengine"
+	"skep/internal/engine/taskcontainer"
+	"skep/internal/engine/taskfiles"
+	"skep/internal/project/keptfiles/keptfilesnode"
+	"skep/model"
+)
+
+// Copier copies files into and out of the containers of an engine's tasks.
+type Copier struct {
+	Engine *localengine.Engine
+	// Secrets is where the tasks with host settings have their secrets and configs.
+	Secrets taskfiles.Dir
+}
+
+// Copy reads the archive of an upload from in, or writes that of a download to out. r must name a task.
+func (c Copier) Copy(ctx context.Context, r *skep.NodeCopy, in io.Reader, out io.Writer) error {
+	taskID, err := keptfilesnode.Holder(ctx, c.Engine, r.GetTaskIds())
+	if err != nil {
+		return err
+	}
+	found, err := taskcontainer.Find(ctx, c.Engine, taskID, client.ContainerListOptions{All: true, Filters: client.Filters{}})
+	if model.KindOf(err) == model.NotFound {
+		return model.Errorf(model.NotFound, "its container was removed: start the service first")
+	}
+	if err != nil {
+		return err
+	}
+	inspected, err := found.Docker.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
+	if err != nil {
+		return err
+	}
+	if inspected.Container.State.Status == container.StateExited {
+		// The engine needs the source of every mount, and the secrets of a task are removed when it ends.
+		defer func() { _ = c.Secrets.Remove(taskID) }() // only empty files would remain
+		for _, m := range inspected.Container.Mounts {
+			if err := c.Secrets.StandIn(taskID, m.Source); err != nil {
+				return err
+			}
+		}
+	}
+	operation := r.GetOperation()
+	switch direction := operation.GetDirection().(type) {
+	case *skep.CopyOperation_Download:
+		return download(ctx, found, operation.GetPath(), direction.Download, out)
+	case *skep.CopyOperation_Upload:
+		return upload(ctx, found, operation.GetPath(), direction.Upload, in)
+	}
+	return model.Errorf(model.Invalid, "the copy has no direction")
+}
