@@ -101,6 +101,9 @@ func replaceJobs(r *replacement, _ string) (string, error) {
 	for _, name := range sortedKeys(jobs) {
 		job, q := child(jobs, name), r.quoterOf("jobs", name)
 		schedules := list(child(job, "triggers")["schedule"])
+		if len(schedules) > 0 && r.isDependency(name) {
+			return "", fmt.Errorf("nothing can depend on a scheduled job such as %s", name)
+		}
 		if len(schedules) == 0 {
 			if err := r.addManualJob(name, q, job); err != nil {
 				return "", err
@@ -116,16 +119,23 @@ func replaceJobs(r *replacement, _ string) (string, error) {
 	return "services", nil
 }
 
-// addManualJob gives a job a profile, so that no deploy starts it, unless another one waits for it.
-func (r *replacement) addManualJob(name string, q quoter, job mapping) error {
-	isAwaited := false
+// isDependency reports whether a service or a job depends on a job.
+func (r *replacement) isDependency(job string) bool {
 	for _, section := range []string{"services", "jobs"} {
-		for other := range child(r.model, section) {
-			isAwaited = isAwaited || child(child(child(r.model, section), other), "depends_on")[name] != nil
+		all := child(r.model, section)
+		for name := range all {
+			if child(child(all, name), "depends_on")[job] != nil {
+				return true
+			}
 		}
 	}
+	return false
+}
+
+// addManualJob gives a job a profile, so that no deploy starts it, unless another one waits for it.
+func (r *replacement) addManualJob(name string, q quoter, job mapping) error {
 	settings := maps.Clone(job)
-	if isAwaited {
+	if r.isDependency(name) {
 		r.notef("%s also runs during a deploy, because it is a dependency.", name)
 	} else {
 		name = r.unusedName(name)
