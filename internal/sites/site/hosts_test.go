@@ -70,7 +70,7 @@ func TestMistakesOfCertificatesAndLogins(t *testing.T) {
 		{acme + "/etc/traefik/traefik.yml", tls, ""},
 		{acme + "--entrypoints.https.http.tls.domains[0].sans=*.test", tls, ""},
 		{acme, tls + "http.routers.q.rule=Host(`a.test`)&&Path(`/q`) http.routers.q.tls.certresolver=acme", ""},
-		{"", login, "no router uses its Traefik middleware m"},
+		{"", login, "no router in the swarm's services uses its Traefik middleware m"},
 		{"", login + "http.routers.r.middlewares=m@swarm", ""},
 		{"", login + "http.routers.r.middlewares=c http.middlewares.c.chain.middlewares=m", ""},
 		{"--entrypoints.https.http.middlewares=m@swarm", login, ""},
@@ -83,6 +83,24 @@ func TestMistakesOfCertificatesAndLogins(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestAdviceForAnUnusedLogin(t *testing.T) {
+	t.Parallel()
+	for login, want := range map[string]string{
+		"basicauth.users=a":                    "add m to the label traefik.http.routers.site.middlewares",
+		"forwardauth.address=http://auth:9091": "add it to the middlewares of each router that it should protect",
+	} {
+		route := RouteName("auth_web")
+		web := service("auth_web", "+edge", "http.routers."+route+".rule=Host(`a.test`)",
+			"http.services."+route+".loadbalancer.server.port=80", "http.middlewares.m."+login)
+		web.Spec.Annotations.Labels[state.ComposeLabel] = "true"
+		got := Mistakes(snapshotOf(t, web, service("proxy_traefik", "+edge", "--providers.swarm")), seesAll, nil)
+		want = "unless a container outside the swarm or a file of Traefik uses it, " + want
+		if len(got) != 1 || got[0].Remedy != want {
+			t.Errorf("%s: got %v, want %q", login, got, want)
 		}
 	}
 }

@@ -34,7 +34,8 @@ func (p *provider) middlewareMistake(service declaration) *Mistake {
 	return nil
 }
 
-// unusedLogin returns a mistake if a service with routers declares a login or an allow list that nothing refers to.
+// unusedLogin returns a mistake if a service with routers declares a login or an allow list that no service refers to.
+// Traefik may have other routers, such as those of a project that still runs under Compose.
 func (p *provider) unusedLogin(middleware declaration) *Mistake {
 	guards := slices.ContainsFunc([]string{"basicauth", "digestauth", "forwardauth", "ipallowlist", "ipwhitelist"}, middleware.options.enables)
 	if !guards || len(middleware.owner.declared(middleware.protocol, routerKind)) == 0 {
@@ -44,13 +45,16 @@ func (p *provider) unusedLogin(middleware declaration) *Mistake {
 	if p.options.usesMiddleware(middleware.name) || slices.ContainsFunc(p.declarations, uses) {
 		return nil
 	}
-	remedy := "add it to the middlewares of a router"
-	if Declared(middleware.owner.stored.GetSpec()) {
+	remedy := "add it to the middlewares of each router that it should protect"
+	// The service that declares a forwardauth usually serves the login page, which must stay open.
+	protectsOwnSite := Declared(middleware.owner.stored.GetSpec()) && !middleware.options.enables("forwardauth")
+	if protectsOwnSite {
 		remedy = "add " + middleware.name + " to the label traefik.http.routers.site.middlewares"
 	}
 	return &Mistake{
-		Effect: Unprotected, MayBeIntended: true, Remedy: remedy,
-		Cause: "no router uses its " + middleware.String() + ", so it keeps nobody out",
+		Effect: Unprotected, MayBeIntended: true,
+		Cause:  "no router in the swarm's services uses its " + middleware.String(),
+		Remedy: "unless a container outside the swarm or a file of Traefik uses it, " + remedy,
 	}
 }
 
