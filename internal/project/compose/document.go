@@ -18,6 +18,9 @@ const (
 	maxDepth        = 64
 )
 
+// maxEntries limits one mapping or list. The YAML library compares each key of a mapping with all others.
+const maxEntries = 5000
+
 // resetTag removes a key that an earlier file has set.
 const resetTag = "!reset"
 
@@ -120,8 +123,31 @@ func (r *reader) parse(file, text string, env map[string]string) ([]*document, e
 		if err := d.countServices(); err != nil {
 			return nil, err
 		}
+		if err := d.countEntries(&node); err != nil {
+			return nil, err
+		}
 		documents = append(documents, d)
 	}
+}
+
+// countEntries stops the reader at a mapping or list that is too long. It includes the values that are reset or overridden,
+// because compose-go decodes those too.
+func (d *document) countEntries(n *yaml.Node) error {
+	entries := len(n.Content)
+	if n.Kind == yaml.MappingNode {
+		entries /= 2
+	}
+	if entries > maxEntries {
+		at := Position{File: d.file, Line: n.Line}
+		return d.stop(at.errorf("the mapping or list that starts here has %d entries, and the maximum is %d; "+
+			"move such settings to a file that the service mounts", entries, maxEntries))
+	}
+	for _, inner := range n.Content {
+		if err := d.countEntries(inner); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // countServices stops the reader once the files have more services than a stack may have. The loaders would take

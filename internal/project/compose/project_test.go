@@ -29,9 +29,9 @@ func loadProjectIn(t *testing.T, files map[string]string) (*Stack, error) {
 func TestProjectLimits(t *testing.T) {
 	t.Parallel()
 	const service, expansion = "services:\n  web:\n    image: web\n", "the files expand to more than"
-	half := "x-a: [" + strings.Repeat("a,", maxValues/2) + "]\n"
-	diamond, doubling, heirs := map[string]string{"20.yml": service}, "A0=aaaaaaaa\n", ""
-	for i := range 20 {
+	half := "x-a: [" + strings.Repeat("["+strings.Repeat("a,", 1000)+"],", maxValues/2000) + "]\n"
+	diamond, doubling, heirs := map[string]string{"12.yml": service}, "A0=aaaaaaaa\n", ""
+	for i := range 12 {
 		diamond[fmt.Sprint(i, ".yml")] = fmt.Sprintf("include: [%d.yml, %[1]d.yml]\n", i+1)
 	}
 	diamond["compose.yml"] = diamond["0.yml"]
@@ -53,6 +53,53 @@ func TestProjectLimits(t *testing.T) {
 		"env_file":       {map[string]string{"compose.yml": service + "    env_file: /dev/zero"}, "/dev/zero is too large"},
 	} {
 		if _, err := loadProjectIn(t, c.files); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %.300v, want %q", name, err, c.want)
+		}
+	}
+}
+
+// numbered repeats a format with the numbers from 1 to n.
+func numbered(format string, n int) string {
+	var text strings.Builder
+	for i := range n {
+		fmt.Fprintf(&text, format, i+1)
+	}
+	return text.String()
+}
+
+func TestShapesThatTakeQuadraticTimeAreLimited(t *testing.T) {
+	t.Parallel()
+	const service, tooLong = "services:\n  web:\n    image: web\n", "entries, and the maximum is 5000"
+	repeating := func(start, format string) func(int) map[string]string {
+		return func(n int) map[string]string { return map[string]string{"compose.yml": start + numbered(format, n)} }
+	}
+	chain := func(n int) map[string]string {
+		files := map[string]string{"compose.yml": "include: [1.yml]", fmt.Sprint(n, ".yml"): service}
+		for i := 1; i < n; i++ {
+			files[fmt.Sprint(i, ".yml")] = fmt.Sprintf("include: [%d.yml]", i+1)
+		}
+		return files
+	}
+	includedOverrides := func(n int) map[string]string {
+		return map[string]string{"compose.yml": "include: [{path: [" + strings.Repeat("a.yml,", n+1) + "]}]", "a.yml": service}
+	}
+	for name, c := range map[string]struct {
+		files func(n int) map[string]string
+		limit int
+		want  string
+	}{
+		"variables":          {repeating(service+"    environment:\n", "      V%d: a\n"), maxEntries, "compose.yml:5: the mapping or list"},
+		"list":               {repeating(service+"x-a:\n", "  - %d\n"), maxEntries, tooLong},
+		"reset":              {repeating(service+"    labels: !reset\n", "      l%d: a\n"), maxEntries, tooLong},
+		"top level":          {repeating(service, "x-%d: a\n"), maxEntries - 1, tooLong},
+		"includes":           {chain, maxIncludeDepth, "nested more than 20 levels"},
+		"documents":          {repeating(service, "---\nx-a: %d\n"), maxOverrides, "more than 200 override files"},
+		"included overrides": {includedOverrides, maxOverrides, "more than 200 override files"},
+	} {
+		if _, err := loadProjectIn(t, c.files(c.limit)); err != nil {
+			t.Errorf("%s at the limit: %.300v", name, err)
+		}
+		if _, err := loadProjectIn(t, c.files(c.limit+1)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %.300v, want %q", name, err, c.want)
 		}
 	}

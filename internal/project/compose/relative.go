@@ -118,9 +118,11 @@ func (t *translator) isOtherMount(path string) bool {
 
 // checkNesting refuses m if it could not share its data with a folder that contains it.
 func (t *translator) checkNesting(m *relativeMount) error {
-	for _, path := range sortedKeys(t.relative) {
-		switch outer := t.relative[path]; {
-		case outer == m || !within(m.path, path) || m.local.IsFile && m.sent():
+	if m.local.IsFile && m.sent() {
+		return nil
+	}
+	for _, outer := range t.mountsAround(m) {
+		switch path := outer.path; {
 		case outer.isBind() != m.isBind() && (outer.Writable() || m.Writable()) && !m.local.IsFile:
 			return fmt.Errorf("%.200s is inside %.200s, but only one of them is a folder of a node, so they cannot share data; "+
 				"mount the same path in both places, or %s", m.path, path, t.howToBind(outer, m))
@@ -130,6 +132,18 @@ func (t *translator) checkNesting(m *relativeMount) error {
 		}
 	}
 	return nil
+}
+
+// mountsAround returns the relative mounts that contain m, outermost first.
+func (t *translator) mountsAround(m *relativeMount) (outer []*relativeMount) {
+	for dir := m.path; dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
+		if t.relative[dir] != nil {
+			outer = append(outer, t.relative[dir])
+		}
+	}
+	slices.Reverse(outer)
+	return outer
 }
 
 // mountSent returns the mounts that replace v, and adds its configs.

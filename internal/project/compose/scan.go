@@ -13,8 +13,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// maxFiles limits how often a project includes or extends another file.
-const maxFiles = 1000
+const (
+	// maxFiles limits how often a project includes or extends another file.
+	maxFiles = 1000
+	// maxIncludeDepth limits a chain of includes. compose-go processes the included services again at each level.
+	maxIncludeDepth = 20
+	// maxOverrides limits the documents that are merged over earlier ones. compose-go processes the whole result after each.
+	maxOverrides = 200
+)
 
 // projectNameVariable names a project, and holds its name for the files.
 const projectNameVariable = "COMPOSE_PROJECT_NAME"
@@ -26,6 +32,8 @@ type scanner struct {
 	scanned  []*document            // including those that are only extended
 	extended map[string][]*document // by path
 	files    int
+	// overrides is counted against maxOverrides.
+	overrides int
 }
 
 // scope is what the files of a project, or of an included one, are read with.
@@ -53,6 +61,7 @@ func (s *scanner) scanProject(files []spec.ConfigFile, dir string) error {
 			s.name)
 	}
 	s.env[projectNameVariable] = s.name
+	s.overrides = len(files) - 1
 	for _, f := range files {
 		s.scanFile(f.Filename, string(f.Content), scope{dir: dir, env: s.env})
 	}
@@ -62,8 +71,13 @@ func (s *scanner) scanProject(files []spec.ConfigFile, dir string) error {
 // nameInFiles returns the last top-level name. The scan reports any errors, once the name is known.
 func (s *scanner) nameInFiles(files []spec.ConfigFile) (name string) {
 	for _, f := range files {
-		var top struct{ Name string }
-		for decoder := yaml.NewDecoder(strings.NewReader(string(f.Content))); decoder.Decode(&top) == nil; {
+		var node yaml.Node
+		for decoder := yaml.NewDecoder(strings.NewReader(string(f.Content))); decoder.Decode(&node) == nil; {
+			var top struct{ Name string }
+			isTooLong := len(node.Content[0].Content) > 2*maxEntries
+			if isTooLong || node.Decode(&top) != nil {
+				break
+			}
 			name = cmp.Or(top.Name, name)
 		}
 	}
@@ -80,6 +94,11 @@ func (s *scanner) scanFile(file, content string, in scope) {
 	}
 	documents, err := s.parse(file, content, in.env)
 	s.failFile(err)
+	if s.overrides += max(len(documents)-1, 0); s.overrides > maxOverrides {
+		_ = s.stop(Position{File: file}.errorf("the project has more than %d override files and further YAML documents; "+
+			"combine them, or use include", maxOverrides))
+		return
+	}
 	s.documents, s.scanned = append(s.documents, documents...), append(s.scanned, documents...)
 	in.parents = append(slices.Clip(in.parents), file)
 	for _, d := range documents {
@@ -109,6 +128,10 @@ func (s *scanner) include(at Position, entry any, in scope) error {
 	if len(files) == 0 || s.stopped { // the schema requires a path
 		return nil
 	}
+	if len(in.parents) > maxIncludeDepth {
+		return s.stop(at.errorf("includes are nested more than %d levels deep; include the files from the main one", maxIncludeDepth))
+	}
+	s.overrides += len(files) - 1
 	inner := scope{dir: cmp.Or(cmp.Or(paths("project_directory")...), filepath.Dir(files[0])), parents: in.parents}
 	if len(envFiles) == 0 {
 		envFiles = defaultEnvFile(inner.dir)

@@ -216,7 +216,9 @@ func entryOf(key, text string) (name, value string) {
 func (r *reader) definitions(key string) []base {
 	places := slices.Clone(r.inherited[key])
 	for _, d := range r.documents {
-		places = append(places, base{d, key})
+		if _, defines := d.lines[key]; defines {
+			places = append(places, base{d, key})
+		}
 	}
 	return places
 }
