@@ -142,7 +142,7 @@ type MountFacts struct {
 	Image *ImageVolumes `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
 	// The sources of its bind mounts on the nodes that could tell, sorted by node and path.
 	Paths []*NodePath `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
-	// If the image changes: the targets of the folder volumes into which an engine copies files of the deployed image.
+	// If the image changes: the targets of the folder volumes and named volumes that keep files of the deployed image.
 	SeededFolders []string `protobuf:"bytes,10,rep,name=seeded_folders,json=seededFolders,proto3" json:"seeded_folders,omitempty"`
 	// Those of its bind mounts that were edited under a running task of any service.
 	Edited []*EditedMount `protobuf:"bytes,40,rep,name=edited,proto3" json:"edited,omitempty"`

@@ -22,6 +22,7 @@ func TestBackups(t *testing.T) {
 		"mounts": release, "with_data": "STORAGE=folder", "with_data_jobs": "STORAGE=folder",
 		"survivor": "STORAGE=folder", "survivor_by_hand": "STORAGE=folder", "withdrawals": release, "later_image": "STORAGE=folder",
 		"second_server": "STORAGE=folder", "stack_move": "STORAGE=folder", "unsaved": "STORAGE=folder", "built_data": "STORAGE=folder",
+		"corrected_mount": "STORAGE=folder",
 	})
 }
 

@@ -14,6 +14,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/data/anonymous/anonymousnode"
+	"skep/internal/data/imagevolume"
 	"skep/internal/state"
 	"skep/internal/sys/mounttable"
 	"skep/model"
@@ -102,6 +104,9 @@ func (rn *Runner) fetch(ctx context.Context, repository restic.Repository, r *sk
 // prepare empties a stage, and refuses what would fail in the exchange, after the tasks have stopped. It returns the
 // path of the present data, or "".
 func (rn *Runner) prepare(ctx context.Context, s stage, d *skep.NodeData) (string, error) {
+	if err := rn.reopen(ctx, d); err != nil {
+		return "", err
+	}
 	target, err := rn.locate(ctx, d)
 	if err != nil && !errors.Is(err, errAbsent) {
 		return "", err
@@ -111,6 +116,18 @@ func (rn *Runner) prepare(ctx context.Context, s stage, d *skep.NodeData) (strin
 		return "", err
 	}
 	return target, s.prepare(mounts, d, target)
+}
+
+// reopen gives an image volume a directory again, if a deploy has moved its files to a named volume.
+func (rn *Runner) reopen(ctx context.Context, d *skep.NodeData) error {
+	if !imagevolume.IsOfReplica(d.Name) || d.Path != "" {
+		return nil
+	}
+	found, err := rn.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{})
+	if err != nil {
+		return nil //nolint:nilerr // locate tells a missing volume from a failure
+	}
+	return anonymousnode.Reopen(found.Volume.Mountpoint)
 }
 
 // fill fetches a snapshot into its stage.

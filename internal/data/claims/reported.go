@@ -117,7 +117,8 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 			return err
 		}
 	}
-	gone := NewIndex(tx.Snapshot).goneProvisional(tx.Snapshot, n)
+	x := NewIndex(tx.Snapshot)
+	gone := append(x.goneProvisional(tx.Snapshot, n), x.emptiedImageVolumes(tx.Snapshot, n)...)
 	return Writes{remove: gone[:min(len(gone), maxWrites)]}.Apply(tx)
 }
 

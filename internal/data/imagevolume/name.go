@@ -33,8 +33,9 @@ const (
 )
 
 var (
-	notInKey = regexp.MustCompile(`[^a-zA-Z0-9_/-]+`)
-	endings  = regexp.MustCompile(`(\.\.node|\.\.tmp|\.\.job|\.\.build-[0-9a-f]{12})?(\.\.[0-9]{14})?$`)
+	notInKey     = regexp.MustCompile(`[^a-zA-Z0-9_/-]+`)
+	endings      = regexp.MustCompile(`(\.\.node|\.\.tmp|\.\.job|\.\.build-[0-9a-f]{12})?(\.\.[0-9]{14})?$`)
+	baseWithSlot = regexp.MustCompile(`^[^.]+\.[1-9][0-9]*\.`)
 )
 
 // name is the name of a volume in its parts. Any name has a base.
@@ -125,6 +126,12 @@ func HasData(service string, m *api.Mount) bool { return Is(service, m) && !IsDi
 // MayHaveData is like [HasData], but includes the volume of a job.
 func MayHaveData(service string, m *api.Mount) bool {
 	return Is(service, m) && !IsBuilt(m.Source) && !IsTemporary(m.Source)
+}
+
+// IsOfReplica reports whether a volume has the name of an image volume with the data of one replica.
+func IsOfReplica(volume string) bool {
+	n := parse(volume)
+	return n.mark == "" && baseWithSlot.MatchString(n.base)
 }
 
 // IsBuilt reports whether the project's build fills a volume.

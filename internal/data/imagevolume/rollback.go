@@ -14,6 +14,7 @@ import (
 
 // Carry returns the spec to with the data of the image volumes and carried volumes of from, where it would have anonymous ones. to may be nil.
 func Carry(from, to *api.ServiceSpec) *api.ServiceSpec {
+	to = withoutEmptied(from, to)
 	for _, m := range from.GetTask().GetContainer().GetMounts() {
 		if OutlastsRollback(from.GetAnnotations().GetName(), m, to) {
 			to = proto.CloneOf(to)
@@ -32,18 +33,32 @@ func Carry(from, to *api.ServiceSpec) *api.ServiceSpec {
 	return to
 }
 
+// withoutEmptied returns the spec to with each named volume of from in place of the image volume whose files it has got.
+func withoutEmptied(from, to *api.ServiceSpec) *api.ServiceSpec {
+	for _, m := range from.GetTask().GetContainer().GetMounts() {
+		if !IsCarried(m) {
+			continue
+		}
+		if changed := proto.CloneOf(to); ReplaceEmptied(changed, m) {
+			to = changed
+		}
+	}
+	return to
+}
+
 // BeforeRollback returns svc with a previous spec that keeps the image volumes, which have its data by now.
 func BeforeRollback(s *store.Snapshot, svc *api.Service) *api.Service {
 	unused := func(m *api.Mount) bool {
 		hasData := MayHaveData(store.NameOf(svc), m) || IsCarried(m)
 		return hasData && RunsOnlyWithout(s, svc, m)
 	}
+	changed := model.Shallow(svc)
 	if slices.ContainsFunc(svc.GetSpec().GetTask().GetContainer().GetMounts(), unused) {
-		return svc
+		changed.PreviousSpec = withoutEmptied(svc.Spec, svc.PreviousSpec) // no task could start with an emptied volume
+	} else {
+		changed.PreviousSpec = Carry(svc.Spec, svc.PreviousSpec)
 	}
-	svc = model.Shallow(svc)
-	svc.PreviousSpec = Carry(svc.Spec, svc.PreviousSpec)
-	return svc
+	return changed
 }
 
 // RunsOnlyWithout reports whether a service has running tasks, of which none has the volume of m. A rollback that kept

@@ -1,6 +1,8 @@
 package apply
 
 import (
+	"slices"
+
 	"skep/api"
 	"skep/internal/data/anonymous"
 	"skep/internal/data/imagevolume"
@@ -9,7 +11,7 @@ import (
 	"skep/store"
 )
 
-// This file keeps a rollback from dropping a named volume to which a deploy has moved the files of an anonymous one.
+// This file keeps a rollback from dropping a named volume to which a deploy has moved the files of another one.
 
 // keepCarriedVolumes gives spec the marks that old has on such volumes, and adds the volumes to the spec of a rollback.
 // old is nil for a new service.
@@ -22,7 +24,11 @@ func (d *Deployment) keepCarriedVolumes(s *store.Snapshot, old *api.Service, spe
 			continue
 		}
 		if m := anonymous.MountAt(spec.Task, before.Target); m.GetSource() == before.Source {
-			imagevolume.MarkCarried(m)
+			imagevolume.MarkCarriedFrom(m, imagevolume.CarriedFrom(before))
+			continue
+		}
+		getsFilesBack := slices.Contains(d.Restored, imagevolume.CarriedFrom(before))
+		if d.Options.Rollback && !getsFilesBack && imagevolume.ReplaceEmptied(spec, before) {
 			continue
 		}
 		isNeeded := d.Options.Rollback && imagevolume.OutlastsRollback(store.NameOf(old), before, spec)

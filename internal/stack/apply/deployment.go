@@ -36,6 +36,8 @@ type Deployment struct {
 	modified map[string]bool
 	// DeployID names the stored deploy that the writes belong to, if there is one.
 	DeployID string
+	// Restored names the data that a rollback with data restores before its services start.
+	Restored []string
 
 	// holders is built on first use. See indexHolders.
 	holders map[string][]holder

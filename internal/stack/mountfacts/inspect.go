@@ -66,7 +66,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		if query := queryOf(s, service.GetSpec()); query != nil {
 			request.Images, queries[query.Service] = append(request.Images, query), query
 		}
-		if query := seedQueryOf(s, service.GetSpec()); query != nil {
+		if query := seedQueryOf(s, service); query != nil {
 			request.Images = append(request.Images, query)
 		}
 		if query := doubtQueryOf(s, service); query != nil {
@@ -81,7 +81,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 	slots := make(chan struct{}, maxReaders)
 	for _, service := range services {
 		facts := factsFrom(answers, service)
-		facts.SeededFolders = seededFolders(answers, seedQueryOf(s, service.GetSpec()))
+		facts.SeededFolders = seededFolders(answers, seedQueryOf(s, service))
 		facts.NetworkPaths = networkPaths(s, answers, service)
 		service.MountFacts = facts
 		query := queries[service.GetSpec().GetAnnotations().GetName()]
@@ -96,6 +96,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		readers.Go(func() {
 			defer func() { <-slots }()
 			facts.Image = in.describeImage(ctx, s, service, facts.Image)
+			facts.SeededFolders = in.withoutUpToDate(ctx, s, service, services)
 		})
 	}
 	readers.Wait()

@@ -3,6 +3,7 @@ package mountfacts_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -88,6 +89,74 @@ func TestFolderVolumesWithFilesOfTheDeployedImage(t *testing.T) {
 		}
 		if want != nil {
 			stacktest.ExpectWarning(t, f.MustPlan(part), "volume app_folder.public keeps the files that an earlier image had")
+		}
+	}
+}
+
+func TestNamedVolumesThatHideANewBuild(t *testing.T) {
+	t.Parallel()
+	const static = "/app/static"
+	mounting := func(name, image, target string, command ...string) *skep.StackPart {
+		spec := stacktest.ContainerService(name, image, 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "app_static", Target: target}}
+		spec.Task.GetContainer().Command = command
+		return stacktest.ServicePart(spec)
+	}
+	for name, c := range map[string]struct {
+		target, before, after string
+		isPulled, isDeclared  bool
+		other                 *skep.StackPart
+		warns                 bool
+	}{
+		"changed":           {target: static, before: "a", after: "b", warns: true},
+		"unchanged":         {target: static, before: "a", after: "a"},
+		"was empty":         {target: static, after: "b"},
+		"is empty":          {target: static, before: "a"},
+		"pulled":            {target: static, before: "a", after: "b", isPulled: true},
+		"database":          {target: "/var/lib/mysql", before: "a", after: "b"},
+		"data":              {target: "/app/data", before: "a", after: "b"},
+		"VOLUME of its own": {target: static, before: "a", after: "b", isDeclared: true},
+		"shared VOLUME":     {target: static, before: "a", after: "b", isDeclared: true, other: mounting("app_front", "nginx", "/www"), warns: true},
+		"copied":            {target: static, before: "a", after: "b", other: mounting("app_copy", "copy", "/volume", "cp", "-a", static+"/.", "/volume")},
+	} {
+		f := stacktest.New(t, 1)
+		digest := "@sha256:" + strings.Repeat("0", 64)
+		files := map[string]string{"web:1" + digest: c.before, "web:2" + digest: c.after}
+		f.MustApply(mounting("app_web", "web:1"+digest, c.target))
+		f.Report("n0", &skep.ReportedVolume{Name: "app_static"})
+		in := &mountfacts.Inspector{Store: f.Store, Check: guard.CheckService}
+		in.Ask = func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+			reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}}
+			for _, query := range m.GetInspectMounts().GetImages() {
+				if len(query.Folders) > 0 && files[query.Image] != "" {
+					reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: query.Folders}
+				}
+			}
+			return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: reply}}, nil
+		}
+		in.Read = func(_ context.Context, container *api.ContainerSpec, examined []string) *skep.ImageVolumes {
+			if len(examined) > 0 && c.before == "" {
+				t.Errorf("%s: read the layers for an empty path", name)
+			}
+			image := &skep.ImageVolumes{Fingerprints: map[string]string{c.target: files[container.Image]}}
+			if c.isDeclared {
+				image.Paths = []string{c.target}
+			}
+			return image
+		}
+		web := mounting("app_web", "web:2"+digest, c.target)
+		web.GetService().Buildable = !c.isPulled
+		services := []*skep.StackService{web.GetService()}
+		if c.other != nil {
+			services = append(services, c.other.GetService())
+		}
+		in.Inspect(t.Context(), services)
+		if got := web.GetService().MountFacts.SeededFolders; (len(got) > 0) != c.warns {
+			t.Errorf("%s: got %q", name, got)
+		}
+		if c.warns {
+			stacktest.ExpectWarning(t, f.MustPlan(web), "its build has changed the files at /app/static, but volume app_static hides them")
 		}
 	}
 }

@@ -25,7 +25,7 @@ import (
 // creates the volume with those files before the deploy begins, and the scheduler then places the replica on that node.
 
 // endingVolume is a volume that the deploy takes out of use: the anonymous volume of a replaced task or of a Compose
-// container, or a provisional volume.
+// container, a provisional volume, or an image volume that a named one replaces.
 type endingVolume struct {
 	name, target string
 	node         *api.Node
@@ -73,7 +73,12 @@ type carry struct {
 }
 
 // lossName is the argument of --accept-loss with which a service starts without v.
-func (v endingVolume) lossName(svc *api.Service) string { return store.NameOf(svc) + ":" + v.target }
+func (v endingVolume) lossName(svc *api.Service) string {
+	if imagevolume.IsOfReplica(v.name) {
+		return v.name
+	}
+	return store.NameOf(svc) + ":" + v.target
+}
 
 func (v endingVolume) isSame(other endingVolume) bool {
 	return v.name == other.name && v.node.GetId() == other.node.GetId()
@@ -176,12 +181,11 @@ func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry
 	if m == nil || anonymous.IsMount(m) {
 		return staysAnonymous
 	}
-	to, options := anonymous.SourceInSlot(m, v.slot), m.GetVolumeOptions()
+	to := anonymous.SourceInSlot(m, v.slot)
 	if imagevolume.IsBuilt(to) && !s.matchesBuild(v, svc) {
 		return hidesBuild
 	}
-	isPlain := options.GetDriverConfig() == nil && options.GetSubpath() == "" && !strings.Contains(to, "{{")
-	if m.Type != api.Mount_VOLUME || !isPlain {
+	if !isPlainVolume(m, to) {
 		return otherStorage
 	}
 	// An image volume that exists without a claim may be left from a failed deploy, so it is no obstacle here. The node
@@ -202,6 +206,12 @@ func (s *simulation) obstacleTo(v endingVolume, svc *api.Service, others []carry
 		return noReplica
 	}
 	return noObstacle
+}
+
+// isPlainVolume reports whether m mounts the whole directory of a local volume, which has the given name on every node.
+func isPlainVolume(m *api.Mount, name string) bool {
+	options := m.GetVolumeOptions()
+	return m.Type == api.Mount_VOLUME && options.GetDriverConfig() == nil && options.GetSubpath() == "" && !strings.Contains(name, "{{")
 }
 
 // matchesBuild reports whether v was used with the image that svc gets, so that the files of v hide no newer code. A

@@ -37,6 +37,10 @@ type dryDeployment struct {
 	secondCopies map[string][]loss
 	// uncarried contains the ending volumes whose files are not carried, by service. See findCarries.
 	uncarried map[string][]endingVolume
+	// carriedImageVolumes contains the image volumes whose files a named volume gets. filledVolumes contains, by image
+	// volume, the named volumes that cannot get them because they have files. See findImageCarries.
+	carriedImageVolumes map[string]bool
+	filledVolumes       map[string]string
 	// restricted means that the caller must not learn the names in other stacks.
 	restricted bool
 }
@@ -48,6 +52,7 @@ func (s *Planner) newDryDeployment(r *apply.Request, before *store.Snapshot, nee
 		Deployment: s.NewDeployment(r, sim.Store), sim: sim, problems: problems{seen: map[lookup.Key]bool{}},
 		needRoom: needRoom, written: map[string]*api.Service{}, planned: map[string]*skep.StackService{},
 		secondCopies: map[string][]loss{}, uncarried: map[string][]endingVolume{},
+		carriedImageVolumes: map[string]bool{}, filledVolumes: map[string]string{},
 	}
 }
 
@@ -137,9 +142,10 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 		}
 	}
 	d.writtenFiles, p.newFolders = s.findWrittenFiles(ctx, d), d.newFolders()
+	imageCarries := s.findImageCarries(ctx, d, p)
 	d.noteFolders(p.newFolders)
 	d.routeLosses = routeLosses(rights.From(ctx), p)
-	p.carries = d.findCarries()
+	p.carries = append(d.findCarries(), imageCarries...) // last, so that no other failure leaves an image volume emptied
 	p.Plan.Losses = d.reviewLosses()
 	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }
 	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs) || len(p.Plan.Losses) > 0)

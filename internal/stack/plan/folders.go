@@ -63,7 +63,7 @@ func (d *dryDeployment) mountChanges(old, written *api.Service) []mountChange {
 	for _, c := range claimed {
 		before, after := dataOf(old, c.Slot), dataOf(written, c.Slot)
 		stillMounted := slices.Contains(after, c.Source) || lookup.MountsSource(mounts, c.Source)
-		if stillMounted || old != nil && !slices.Contains(before, c.Source) {
+		if stillMounted || d.carriedImageVolumes[c.Volume] || old != nil && !slices.Contains(before, c.Source) {
 			continue
 		}
 		if old != nil && anonymous.IsClaim(c) { // see replacedVolumes
@@ -239,7 +239,7 @@ func (d *dryDeployment) noteFolders(created []*skep.VolumeClaim) {
 		if written := d.written[name]; written != nil {
 			remark.AddWarnings(changes[name], remark.Folder, slices.Concat(
 				d.mountChangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created),
-				hiddenImageFiles(declared, written))...)
+				d.hiddenImageFiles(declared, written))...)
 		}
 	}
 }

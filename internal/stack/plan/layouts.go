@@ -6,9 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"skep/api"
 	"skep/api/skep"
-	"skep/internal/data/anonymous"
 	"skep/internal/data/claims"
 	"skep/internal/project/compose"
 	"skep/internal/stack/apply"
@@ -79,17 +77,6 @@ func (s *Planner) CreateFolders(ctx context.Context, r *apply.Request, p *Predic
 				warnings = append(warnings, withoutLayout(volume, state.NodeName(n))+": "+reason)
 			}
 		}
-	}
-	return warnings
-}
-
-// hiddenImageFiles warns of each folder volume that Docker filled from an earlier image. The volume keeps those files, and
-// so hides the files of the new image.
-func hiddenImageFiles(declared *skep.StackService, written *api.Service) []string {
-	var warnings []string
-	for _, target := range declared.GetMountFacts().GetSeededFolders() {
-		warnings = append(warnings, fmt.Sprintf("volume %s keeps the files that an earlier image had at %.200s, and hides those of "+
-			"the new one; to use the image's files, remove that mount", anonymous.MountAt(written.GetSpec().GetTask(), target).GetSource(), target))
 	}
 	return warnings
 }

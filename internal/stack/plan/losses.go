@@ -39,7 +39,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.lostComposeVolumes(written),
 		d.sim.lostOutsideVolumes(old, written),
 		d.lostUnseenFolders(old, written),
-		d.sim.replacedVolumes(old, written),
+		d.replacedVolumes(old, written),
 		d.sim.displacedData(old, written),
 		d.leftImageVolumes(old, written),
 		d.lostFolders(declared, old, written),

@@ -40,13 +40,17 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 		if isExcused {
 			continue
 		}
+		kind := "anonymous"
+		if imagevolume.IsOfReplica(c.name) {
+			kind = "image"
+		}
 		return model.Errorf(model.Precondition, "nothing was deployed, because node %s has not given volume %s the files of the "+
-			"anonymous volume at %.200s: %s; to deploy without them, add --accept-loss %s",
-			state.NodeName(c.node), c.request.To, c.target, err.Error(), escape.Argument(c.lossName(c.service)))
+			"%s volume at %.200s: %s; to deploy without them, add --accept-loss %s",
+			state.NodeName(c.node), c.request.To, kind, c.target, err.Error(), escape.Argument(c.lossName(c.service)))
 	}
 	x := claims.NewIndex(p.Before)
 	for _, n := range x.NodesWithInventory(p.Before) {
-		if obsolete := p.obsoleteVolumes(x, n); len(obsolete) > 0 {
+		if obsolete := append(p.obsoleteVolumes(x, n), p.emptiedVolumes(x, n)...); len(obsolete) > 0 {
 			_ = s.prepareOn(ctx, n, &skep.NodePrepareVolumes{Obsolete: obsolete}) // the next change of those files tries again
 		}
 	}
@@ -59,10 +63,15 @@ func (p *Prediction) markCarried(c carry) {
 	if c.named == nil || c.task == nil { // a service that comes from Compose has no earlier spec
 		return
 	}
-	imagevolume.MarkCarried(c.named)
 	planned := p.services[store.NameOf(c.service)]
 	planned.Spec = proto.CloneOf(planned.Spec) // it may be the stored one
-	imagevolume.MarkCarried(anonymous.MountAt(planned.Spec.Task, c.target))
+	for _, m := range []*api.Mount{c.named, anonymous.MountAt(planned.Spec.Task, c.target)} {
+		if imagevolume.IsOfReplica(c.name) {
+			imagevolume.MarkCarriedFrom(m, c.name)
+		} else {
+			imagevolume.MarkCarried(m)
+		}
+	}
 }
 
 func (s *Planner) prepareOn(ctx context.Context, n *api.Node, request *skep.NodePrepareVolumes) error {

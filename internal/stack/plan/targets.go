@@ -78,7 +78,8 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 				takesItsPlace := next.GetSource() == "" || e.newSource == anonymous.SourceInSlot(next, c.Slot)
 				return e.abandoned.Source == c.Source && takesItsPlace && !e.mayHaveCopy
 			}
-			if !anonymous.IsClaim(c) || anonymous.ClaimedMount(spec, c) != nil || slices.ContainsFunc(mountChanges, replacesIt) {
+			keepsData := anonymous.ClaimedMount(spec, c) != nil || d.carriedImageVolumes[c.Volume]
+			if !anonymous.IsClaim(c) || keepsData || slices.ContainsFunc(mountChanges, replacesIt) {
 				continue
 			}
 			losses = append(losses, d.lossOfImageVolume(c, source, next))
@@ -92,6 +93,8 @@ func (d *dryDeployment) leftImageVolumes(old, written *api.Service) []loss {
 func (d *dryDeployment) lossOfImageVolume(c *skep.VolumeClaim, source string, next *api.Mount) loss {
 	var cause, remedy string
 	switch {
+	case d.filledVolumes[c.Volume] != "":
+		cause, remedy = fmt.Sprintf("volume %s has other files already", next.Source), "mount a volume with a new name there"
 	case next.GetSource() != "":
 		cause = fmt.Sprintf("the files mount %s at %.200s instead", claims.DataName(next.Source), next.Target)
 		remedy = "remove that mount or give it another target"

@@ -143,10 +143,10 @@ func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
 // volume is an image volume. For example, the user removes "db:/var/lib/mysql", and an empty image volume would take its
 // place.
 //
-// It is a loss if an image volume replaces a named volume, or if the service gives up an image volume. If "up -V" replaces
-// one image volume with another, it is a loss only if the old volume is in the backup plan. A tmpfs at the path is
-// deliberate, and no loss. abandonedData checks folder volumes.
-func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
+// It is a loss if an image volume replaces a named volume, or if the service gives up an image volume whose files are not
+// carried. If "up -V" replaces one image volume with another, it is a loss only if the old volume is in the backup plan.
+// A tmpfs at the path is deliberate, and no loss. abandonedData checks folder volumes.
+func (d *dryDeployment) replacedVolumes(old, written *api.Service) []loss {
 	name, spec := store.NameOf(written), written.GetSpec()
 	isImageVolume := func(m *api.Mount) bool { return imagevolume.Is(name, m) }
 	mounts := slices.Concat(lookup.MountsOf(old.GetSpec().GetTask()), lookup.MountsOf(spec.GetTask()))
@@ -155,10 +155,10 @@ func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 	}
 	stack := spec.GetAnnotations().GetLabels()[model.StackLabel]
 	var losses []loss
-	for _, c := range claims.List(s.Before) {
+	for _, c := range claims.List(d.sim.Before) {
 		m := anonymous.ClaimedMount(old.Spec, c)
 		isGivenUp := claims.IsLocalVolume(m) && anonymous.ClaimedMount(spec, c) == nil && claims.StateOf(c).Places()
-		if !isGivenUp {
+		if !isGivenUp || d.carriedImageVolumes[c.Volume] {
 			continue
 		}
 		var cause string
@@ -166,7 +166,7 @@ func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 		case next.GetType() == api.Mount_TMPFS, compose.IsFolderVolume(stack, m.Source):
 			continue
 		case isImageVolume(next) && isImageVolume(m):
-			if !s.isInBackupPlan(c) {
+			if !d.sim.isInBackupPlan(c) {
 				continue
 			}
 			cause = "it is renewed; to keep that data in use and in the backups, leave out -V, or name only the other services"
@@ -174,6 +174,9 @@ func (s *simulation) replacedVolumes(old, written *api.Service) []loss {
 			cause = "the files no longer mount it; to keep the data, mount it again"
 		case !isImageVolume(m):
 			continue
+		case d.filledVolumes[c.Volume] != "":
+			cause = fmt.Sprintf("volume %s has other files already; to keep the data, mount a volume with a new name there",
+				d.filledVolumes[c.Volume])
 		case next.GetSource() != "":
 			cause = fmt.Sprintf(`the files mount something else there; to keep the data, remove that mount, `+
 				`or mount a volume with 'name: "%s"'`, m.Source)

@@ -44,7 +44,10 @@ func (c *Carrier) PrepareVolumes(ctx context.Context, request *skep.NodePrepareV
 		if err != nil {
 			continue // the next change of its files tries again
 		}
-		if mayBePruned(name, found.Volume.Mountpoint, found.Volume.Labels) {
+		if isEmptied(found.Volume.Mountpoint) {
+			c.removeUnused(ctx, name)
+			_ = Reopen(found.Volume.Mountpoint) // an exited container may still have the volume, and a later spec may mount it again
+		} else if mayBePruned(name, found.Volume.Mountpoint, found.Volume.Labels) {
 			c.removeUnused(ctx, name)
 		}
 	}
@@ -65,8 +68,9 @@ func (c *Carrier) removeUnused(ctx context.Context, name string) {
 }
 
 func (c *Carrier) carry(ctx context.Context, carry *skep.VolumeCarry) error {
-	if !anonymous.IsVolumeName(carry.From) && !imagevolume.IsProvisional(carry.From) {
-		return fmt.Errorf("volume %.200s is not anonymous", carry.From)
+	isLasting := imagevolume.IsOfReplica(carry.From)
+	if !isLasting && !anonymous.IsVolumeName(carry.From) && !imagevolume.IsProvisional(carry.From) {
+		return fmt.Errorf("volume %.200s is neither anonymous nor an image volume", carry.From)
 	}
 	engine := c.Engine.Docker(ctx)
 	from, err := engine.VolumeInspect(ctx, carry.From, client.VolumeInspectOptions{})
@@ -88,6 +92,9 @@ func (c *Carrier) carry(ctx context.Context, carry *skep.VolumeCarry) error {
 	}
 	if to.Volume.Driver != "local" || len(to.Volume.Options) > 0 {
 		return errors.New("that volume exists already, with a driver or driver options")
+	}
+	if isLasting {
+		return c.carryLasting(ctx, from.Volume.Mountpoint, to.Volume.Mountpoint, carry.To)
 	}
 	c.mu.Lock()
 	err = moveDirectory(from.Volume.Mountpoint, to.Volume.Mountpoint, carry.To)

@@ -93,3 +93,31 @@ func TestAVolumeThatItsServiceHasWrittenToIsNotPruned(t *testing.T) {
 		t.Error("the label should give up the writes to the volume of a build, and to no other")
 	}
 }
+
+func TestAnImageVolumeStaysWithoutADirectory(t *testing.T) {
+	t.Parallel()
+	from, to := volumes(t)
+	os.WriteFile(filepath.Join(from, "rows"), nil, 0o600)
+	os.WriteFile(filepath.Join(to, "other"), nil, 0o600)
+	if err := moveLasting(from, to, "filled"); err == nil || isEmptied(from) {
+		t.Fatalf("got %v for a volume with files", err)
+	}
+	_, to = volumes(t)
+	for range 2 {
+		if err := moveLasting(from, to, "new"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := os.Stat(filepath.Join(to, "rows")); err != nil || !isEmptied(from) {
+		t.Errorf("got %v, and emptied is %v", err, isEmptied(from))
+	}
+	if _, other := volumes(t); moveLasting(from, other, "other") == nil {
+		t.Error("a second volume has been given the same files")
+	}
+	if err := Reopen(from); err != nil {
+		t.Fatal(err)
+	}
+	if err := moveLasting(from, to, "new"); err == nil || !strings.Contains(err.Error(), "has other files") {
+		t.Errorf("got %v for a volume that is in use again", err)
+	}
+}

@@ -10,4 +10,5 @@
 // what it writes as it stops, and the engine deletes only an empty volume with its container.
 //
 // The emptied volume keeps the name of the new one in the file skep-carried, so that a repetition changes nothing.
+// An image volume with data can be carried too, and then stays without a directory: see lasting.go.
 package anonymousnode

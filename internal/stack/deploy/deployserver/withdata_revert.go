@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/backup/restore"
+	"skep/internal/data/transfer"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/backupchoice"
 	"skep/internal/stack/history"
@@ -45,6 +46,9 @@ func (l *Leader) revert(ctx context.Context, b *skep.DataRollback, r *apply.Requ
 	}
 	d := l.planner.NewDeployment(stopped, to)
 	d.Screen = nil // skip the feature gate: the stack has passed it, and it may refuse while a manager is down
+	for _, planned := range restore.GroupOf(to.Read(), b.RestoreIds) {
+		d.Restored = append(d.Restored, transfer.RestoredNames(planned)...)
+	}
 	if _, err := d.Apply(ctx); err != nil {
 		return err
 	}

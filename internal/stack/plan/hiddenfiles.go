@@ -1,0 +1,28 @@
+package plan
+
+import (
+	"fmt"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/data/anonymous"
+	"skep/internal/project/compose"
+)
+
+// hiddenImageFiles warns of each volume that Docker filled from an earlier image. The volume keeps those files, and so
+// hides the files of the new image. Package mountfacts finds such volumes, and recognizes the service that the warning advises.
+func (d *dryDeployment) hiddenImageFiles(declared *skep.StackService, written *api.Service) []string {
+	var warnings []string
+	for _, target := range declared.GetMountFacts().GetSeededFolders() {
+		volume := anonymous.MountAt(written.GetSpec().GetTask(), target).GetSource()
+		if compose.IsFolderVolume(d.Options.Name, volume) {
+			warnings = append(warnings, fmt.Sprintf("volume %s keeps the files that an earlier image had at %.200s, and hides those of "+
+				"the new one; to use the image's files, remove that mount", volume, target))
+		} else if !d.Options.Rollback {
+			warnings = append(warnings, fmt.Sprintf("its build has changed the files at %.200s, but volume %s hides them; "+
+				"to copy them there at each deploy, add a service with the same build that mounts this volume at /volume, "+
+				`and has 'entrypoint: [cp, -a, %.200q, /volume]', 'user: "0"' and 'restart: "no"'`, target, volume, target+"/."))
+		}
+	}
+	return warnings
+}
