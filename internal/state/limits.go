@@ -212,7 +212,7 @@ func (l Limits) NeedsOfKey(key string, recreated bool) []Need {
 // The weights of a container without [Limits].
 const (
 	defaultCPUShares   = 1024
-	defaultBlockWeight = 500
+	defaultBlockWeight = 100 // under cgroup v2; that of v1 is higher
 )
 
 // RaisedWeights returns the keys of the weights in l that are above the default, and above those of all the allowed limits.

@@ -18,7 +18,7 @@ import (
 // This file translates the limits and the options of a container for which a task spec has no field. A service may be
 // deployed without them, by a release that dropped them. None of them refuses such a service.
 
-const untilUpgrade = "ignored until every manager runs this release; run 'swarmctl cluster upgrade'"
+const untilUpgrade = "ignored until every manager runs this release; run 'swarmctl cluster upgrade', or finish the takeover if one is running"
 
 // deployedSpec returns nil for a new service.
 func (s serviceTranslator) deployedSpec() *api.ServiceSpec {
@@ -91,8 +91,9 @@ func deviceRates(devices []spec.ThrottleDevice) (rates []state.DeviceRate) {
 // add them to a created container. An upgrade of Docker restarts no service for that.
 func (s serviceTranslator) recreatesForDeviceLimits() bool {
 	deployed := s.deployedSpec().GetTask()
-	if state.LimitsOf(deployed).NamesDevices() {
-		return state.HostSettingsOf(deployed).DeviceLimits
+	recreates := state.HostSettingsOf(deployed).DeviceLimits // also if the leader has left out the limits
+	if recreates || state.LimitsOf(deployed).NamesDevices() {
+		return recreates
 	}
 	engines := s.possibleNodes(s.swarm.Nodes)
 	noEngineUpdates := len(engines) > 0 && !slices.ContainsFunc(engines, olderengine.UpdatesDeviceLimits)
@@ -150,7 +151,7 @@ func (s serviceTranslator) whyNoUmask() string {
 func (s serviceTranslator) whyNoNewHostSetting() string {
 	const onlyAdmin = "ignored: it is a host setting, and only an admin can change a service that has one; "
 	deployed := s.deployedSpec()
-	isNamed := len(s.options.Targets) == 0 || slices.Contains(s.options.Targets, s.Name) || slices.Contains(s.options.Targets, s.ContainerName)
+	isNamed := slices.Contains(s.options.Targets, s.Name) || slices.Contains(s.options.Targets, s.ContainerName)
 	switch {
 	case s.swarm.AwaitsUpgrade:
 		return untilUpgrade
@@ -158,8 +159,6 @@ func (s serviceTranslator) whyNoNewHostSetting() string {
 		return ""
 	case len(s.possibleNodes(s.swarm.OlderNodes)) > 0 && deployed != nil:
 		return "ignored: it needs " + string(state.NeedSwarmd) + " on each node that may run the service"
-	case state.HasPrivilegedSettings(deployed.GetTask()) && !s.swarm.Restricted:
-		return ""
 	case model.Job(deployed):
 		return onlyAdmin + "to apply it, run 'swarmctl service rm " + s.serviceName(s.Name) + "' and 'swarmctl up' as an admin, which runs the job again"
 	case s.options.Recreate && isNamed && !s.swarm.Restricted:

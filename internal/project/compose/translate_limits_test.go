@@ -107,6 +107,7 @@ func TestWhenAServiceGetsANewHostSetting(t *testing.T) {
 	masked := deployedWith(map[string]string{state.HostSettingsLabel: withUmask})
 	privileged := deployedWith(map[string]string{state.HostSettingsLabel: `{"privileged":true}`})
 	throttled := deployedWith(map[string]string{state.HostSettingsLabel: `{"device_limits":true}`, state.LimitsLabel: withThrottle})
+	leftOut := deployedWith(map[string]string{state.HostSettingsLabel: `{"device_limits":true}`})
 	job := map[string]*api.ServiceSpec{"app_web": {Mode: &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}}}}
 	for name, c := range map[string]struct {
 		lines   string
@@ -119,10 +120,12 @@ func TestWhenAServiceGetsANewHostSetting(t *testing.T) {
 		"new, by a deploy user":   {lines: umask, swarm: Swarm{Restricted: true}, warning: recreate},
 		"deployed":                {lines: umask, swarm: Swarm{Services: plain}, warning: recreate},
 		"recreated":               {lines: umask, swarm: Swarm{Services: plain}, options: Options{Recreate: true, Targets: []string{"web"}}, gets: withUmask},
-		"by a deploy user":        {lines: umask, swarm: Swarm{Services: plain, Restricted: true}, options: Options{Recreate: true}, warning: recreate},
+		"by a deploy user":        {lines: umask, swarm: Swarm{Services: plain, Restricted: true}, options: Options{Recreate: true, Targets: []string{"web"}}, warning: recreate},
 		"a job":                   {lines: umask, swarm: Swarm{Services: job}, options: Options{Recreate: true}, warning: "swarmctl service rm app_web"},
 		"it has the option":       {lines: umask, swarm: Swarm{Services: masked, Restricted: true}, gets: withUmask},
-		"it has host settings":    {lines: umask, swarm: Swarm{Services: privileged}, gets: withUmask},
+		"it has host settings":    {lines: umask, swarm: Swarm{Services: privileged}, warning: recreate},
+		"those, and recreated":    {lines: umask, swarm: Swarm{Services: privileged}, options: Options{Recreate: true, Targets: []string{"web"}}, gets: withUmask},
+		"all are recreated":       {lines: umask, swarm: Swarm{Services: plain}, options: Options{Recreate: true}, warning: recreate},
 		"those, by a deploy user": {lines: umask, swarm: Swarm{Services: privileged, Restricted: true}, warning: recreate},
 		"an older engine":         {lines: umask, swarm: Swarm{Services: privileged, Nodes: engine("29.7.2")}, warning: "Docker 29.8"},
 		"an older swarmd":         {lines: umask, swarm: Swarm{Services: privileged, OlderNodes: engine("29.8.0")}, warning: "an up-to-date swarmd"},
@@ -133,6 +136,7 @@ func TestWhenAServiceGetsANewHostSetting(t *testing.T) {
 		"a device on a recent engine": {lines: throttle, swarm: Swarm{Nodes: engine("29.6.0")}, gets: withThrottle},
 		"a device on an older engine": {lines: throttle, swarm: Swarm{Nodes: engine("28.5.0")}, gets: recreatedForThrottle},
 		"deployed without the device": {lines: throttle, swarm: Swarm{Services: plain, Nodes: engine("28.5.0")}, gets: withThrottle},
+		"the limit was left out":      {lines: throttle, swarm: Swarm{Services: leftOut, Restricted: true, Nodes: engine("28.5.0")}, gets: recreatedForThrottle},
 		"Docker was upgraded":         {lines: throttle, swarm: Swarm{Services: throttled, Nodes: engine("29.6.0")}, gets: recreatedForThrottle},
 	} {
 		got := loadKeys(t, c.lines, c.swarm, c.options)

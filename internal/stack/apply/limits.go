@@ -31,7 +31,12 @@ func (r *Request) AddLimits(ctx context.Context, s *store.Snapshot) error {
 	awaitsUpgrade := s.Nodes.Len() > 0 && featuregate.RecordedRelease(s) < state.LimitsRelease
 	for _, service := range r.Services {
 		name, c := service.Spec.Annotations.Name, service.Spec.GetTask().GetContainer()
-		if service.Limits == "" || c == nil {
+		if c == nil {
+			continue
+		}
+		old, _ := s.Services.Named(name)
+		if service.Limits == "" {
+			r.keepUnsentKeys(service, old)
 			continue
 		}
 		limits, err := state.ParseLimits(service.Limits)
@@ -41,7 +46,6 @@ func (r *Request) AddLimits(ctx context.Context, s *store.Snapshot) error {
 		service.Limits = ""
 		state.SetLimits(c, limits)
 
-		old, _ := s.Services.Named(name)
 		deployed := state.LimitsOf(old.GetSpec().GetTask())
 		isRestricted := rights.From(ctx).Restricted() && old != nil // the guard decides about a new service
 		for _, key := range limits.Keys() {
@@ -50,7 +54,7 @@ func (r *Request) AddLimits(ctx context.Context, s *store.Snapshot) error {
 			}
 			switch {
 			case awaitsUpgrade:
-				r.leaveOutLimit(service, key, "not every manager runs this release; run 'swarmctl cluster upgrade'")
+				r.leaveOutLimit(service, key, "not every manager runs this release; run 'swarmctl cluster upgrade', or finish the takeover if one is running")
 			case isRestricted && state.HasPrivilegedSettings(old.Spec.Task):
 				r.leaveOutLimit(service, key, "only an admin can change a service with host settings; deploy it once as an admin")
 			case isRestricted && slices.Contains(limits.RaisedWeights(), key):
@@ -59,6 +63,35 @@ func (r *Request) AddLimits(ctx context.Context, s *store.Snapshot) error {
 		}
 	}
 	return nil
+}
+
+// keepUnsentKeys gives a project's service its deployed limits and container options, because the swarmctl of 0.13.0 drops
+// those keys from the files. old is nil for a new service.
+func (r *Request) keepUnsentKeys(service *skep.StackService, old *api.Service) {
+	task := service.Spec.Task
+	if old == nil || r.hasFinalSpecs() || !state.IsProject(service.Spec) || len(keysOutsideSpec(task)) > 0 {
+		return
+	}
+	if limits := state.LimitsOf(old.Spec.Task); state.HasLimits(old.Spec.Task) {
+		state.SetLimits(task.GetContainer(), limits)
+		for _, key := range limits.Keys() {
+			if limits.Fault(key, task.GetResources().GetLimits()) != "" {
+				r.leaveOutLimit(service, key, "the deployed value conflicts with its other limits; deploy it with a current swarmctl")
+			}
+		}
+	}
+
+	deployed := state.HostSettingsOf(old.Spec.Task)
+	if len(deployed.OptionKeys()) == 0 && !deployed.DeviceLimits {
+		return
+	}
+	if !state.HasPrivilegedSettings(task) {
+		service.HostSettingsComplete = false // its ports and its endpoint do not suit host settings, so the plan reports a loss
+		return
+	}
+	settings := state.HostSettingsOf(task)
+	settings.ContainerOptions, settings.DeviceLimits = deployed.ContainerOptions, deployed.DeviceLimits
+	state.SetHostSettings(task.GetContainer(), settings)
 }
 
 func (r *Request) leaveOutLimit(service *skep.StackService, key, reason string) {
@@ -94,8 +127,31 @@ func (r *Request) LeaveOutUnmetLimits(s *store.Snapshot) error {
 			}
 			r.leaveOutLimit(service, key, lack.String())
 		}
+		if !state.PreparedBySwarmd(old.GetSpec().GetTask()) && !state.HasHostSettings(spec.Task) {
+			r.checkSpareNodes(service, optional)
+		}
 	}
 	return nil
+}
+
+// checkSpareNodes handles the nodes that could run a service until now, and can apply no limits at all. A service with
+// several tasks may need them, so it gets no limits. The plan names them for a single task.
+func (r *Request) checkSpareNodes(service *skep.StackService, nodes []*api.Node) {
+	lacks := lacksOf(service, []state.Need{state.NeedSwarmd, state.NeedLimits}, nodes)
+	if len(lacks) == 0 {
+		return
+	}
+	if placement.IsSingle(service.Spec) {
+		var closed []*api.Node
+		for _, lack := range lacks {
+			closed = append(closed, lack.node)
+		}
+		r.closedByLimits[service.Spec.Annotations.Name] = closed
+		return
+	}
+	for _, key := range state.LimitsOf(service.Spec.Task).Keys() {
+		r.leaveOutLimit(service, key, lacks[0].String())
+	}
 }
 
 // nodesForLimits returns the nodes that must all be able to apply the limits of a service. If there are none, one of the
@@ -143,21 +199,31 @@ func (l nodeLack) isHardware() bool {
 	return isCPUs || isDevice
 }
 
+// lacksOf returns the first of some needs that each node does not meet.
+func lacksOf(service *skep.StackService, needs []state.Need, nodes []*api.Node) (lacks []nodeLack) {
+	for _, n := range nodes {
+		lacking, answered := hostsettings.Lacking(service.GetMountFacts(), n, service.GetSpec().GetTask())
+		if i := slices.IndexFunc(needs, state.NeedSetOf(lacking).Has); i >= 0 {
+			lacks = append(lacks, nodeLack{node: n, need: needs[i], answered: answered})
+		}
+	}
+	return lacks
+}
+
+// lacksHardware reports whether the limits of a service, which may be nil, name a CPU or a device that n does not have.
+func lacksHardware(service *skep.StackService, n *api.Node) bool {
+	limits := state.LimitsOf(service.GetSpec().GetTask())
+	return slices.ContainsFunc(limits.Keys(), func(key string) bool {
+		return slices.ContainsFunc(lacksOf(service, limits.NeedsOfKey(key, false), []*api.Node{n}), nodeLack.isHardware)
+	})
+}
+
 // findLack returns why the result of nodesForLimits does not meet some needs.
 func findLack(service *skep.StackService, needs []state.Need, required, optional []*api.Node) (_ nodeLack, found bool) {
-	lacksOf := func(nodes []*api.Node) (lacks []nodeLack) {
-		for _, n := range nodes {
-			lacking, answered := hostsettings.Lacking(service.MountFacts, n, service.Spec.Task)
-			if i := slices.IndexFunc(needs, state.NeedSetOf(lacking).Has); i >= 0 {
-				lacks = append(lacks, nodeLack{node: n, need: needs[i], answered: answered})
-			}
-		}
-		return lacks
-	}
-	if lacks := lacksOf(required); len(lacks) > 0 {
+	if lacks := lacksOf(service, needs, required); len(lacks) > 0 {
 		return lacks[0], true
 	}
-	lacks := lacksOf(optional)
+	lacks := lacksOf(service, needs, optional)
 	if len(required) == 0 && len(lacks) > 0 && len(lacks) == len(optional) {
 		return lacks[0], true
 	}
@@ -178,6 +244,9 @@ func (d *Deployment) reviewLimits(old *api.Service, spec *api.ServiceSpec, chang
 		remark.Add(change, remark.Remark{
 			Code: remark.Limits, Standing: true, Text: "it runs without " + strings.Join(keys[reason], " and ") + ", because " + reason,
 		})
+	}
+	if closed := d.closedByLimits[spec.Annotations.Name]; len(closed) > 0 {
+		remark.AddNotes(change, remark.Limits, "with its limits it cannot move to "+nodeNames(closed)+"; that needs "+string(state.NeedSwarmd)+" there")
 	}
 	if old == nil || d.hasFinalSpecs() || change.Action != skep.StackChange_UPDATE {
 		return

@@ -48,20 +48,22 @@ func TestWhichLimitsAServiceGets(t *testing.T) {
 		isGlobal, isUpgrading, byDeployUser bool
 		keys, says                          string
 	}{
-		"a new service":              {keys: "cpu_shares cpuset"},
-		"one node has the CPUs":      {lacking: map[string]state.Need{"n0": cpus}, keys: "cpu_shares cpuset"},
-		"no node has the CPUs":       {lacking: both, says: "its cpuset cannot be applied, because node n0 lacks the CPUs 4-7"},
-		"no node has swarmd":         {lacking: map[string]state.Need{"n0": state.NeedSwarmd, "n1": state.NeedSwarmd}, says: "it runs without cpu_shares and cpuset"},
-		"a global service":           {isGlobal: true, lacking: map[string]state.Need{"n1": state.NeedLimits}, says: "node n1 lacks an upgrade of swarmd"},
-		"a deployed service":         {deployed: &state.Limits{}, keys: "cpu_shares cpuset", says: "it restarts to apply cpu_shares and cpuset"},
-		"its node is older":          {deployed: &state.Limits{}, lacking: map[string]state.Need{"n0": state.NeedLimits}, says: "node n0 lacks an upgrade"},
-		"another node is older":      {deployed: &state.Limits{}, lacking: map[string]state.Need{"n1": state.NeedLimits}, keys: "cpu_shares cpuset", says: "restarts"},
-		"deployed without the CPUs":  {deployed: &state.Limits{}, lacking: both, keys: "cpu_shares", says: "it runs without cpuset, because node n0 lacks the CPUs 4-7"},
-		"a change to missing CPUs":   {deployed: &state.Limits{CPUSet: "0"}, lacking: both, says: "its cpuset cannot be applied"},
-		"its CPUs are gone":          {deployed: &limits, lacking: both, keys: "cpu_shares cpuset"},
-		"an older manager":           {deployed: &state.Limits{}, isUpgrading: true, says: "not every manager runs this release"},
-		"a deploy user's new weight": {deployed: &state.Limits{}, byDeployUser: true, keys: "cpuset", says: "it runs without cpu_shares, because only an admin"},
-		"an admin's weight":          {deployed: &limits, byDeployUser: true, keys: "cpu_shares cpuset"},
+		"a new service":               {keys: "cpu_shares cpuset"},
+		"one node has the CPUs":       {lacking: map[string]state.Need{"n0": cpus}, keys: "cpu_shares cpuset"},
+		"no node has the CPUs":        {lacking: both, says: "its cpuset cannot be applied, because node n0 lacks the CPUs 4-7"},
+		"no node has swarmd":          {lacking: map[string]state.Need{"n0": state.NeedSwarmd, "n1": state.NeedSwarmd}, says: "it runs without cpu_shares and cpuset"},
+		"a global service":            {isGlobal: true, lacking: map[string]state.Need{"n1": state.NeedLimits}, says: "node n1 lacks an upgrade of swarmd"},
+		"a deployed service":          {deployed: &state.Limits{}, keys: "cpu_shares cpuset", says: "it restarts to apply cpu_shares and cpuset"},
+		"its node is older":           {deployed: &state.Limits{}, lacking: map[string]state.Need{"n0": state.NeedLimits}, says: "node n0 lacks an upgrade"},
+		"another node is older":       {deployed: &state.Limits{}, lacking: map[string]state.Need{"n1": state.NeedLimits}, says: "node n1 lacks an upgrade"},
+		"another node lacks the CPUs": {deployed: &state.Limits{}, lacking: map[string]state.Need{"n1": cpus}, keys: "cpu_shares cpuset", says: "restarts"},
+		"an older node has joined":    {deployed: &limits, lacking: map[string]state.Need{"n1": state.NeedLimits}, keys: "cpu_shares cpuset"},
+		"deployed without the CPUs":   {deployed: &state.Limits{}, lacking: both, keys: "cpu_shares", says: "it runs without cpuset, because node n0 lacks the CPUs 4-7"},
+		"a change to missing CPUs":    {deployed: &state.Limits{CPUSet: "0"}, lacking: both, says: "its cpuset cannot be applied"},
+		"its CPUs are gone":           {deployed: &limits, lacking: both, keys: "cpu_shares cpuset"},
+		"an older manager":            {deployed: &state.Limits{}, isUpgrading: true, says: "not every manager runs this release"},
+		"a deploy user's new weight":  {deployed: &state.Limits{}, byDeployUser: true, keys: "cpuset", says: "it runs without cpu_shares, because only an admin"},
+		"an admin's weight":           {deployed: &limits, byDeployUser: true, keys: "cpu_shares cpuset"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -122,5 +124,101 @@ func runWithLimits(t *testing.T, f stacktest.Fixture, l state.Limits) {
 	}
 	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error { return tx.Create(task) }); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// singleWeb returns a project's service with one replica.
+func singleWeb() *api.ServiceSpec {
+	spec := stacktest.ContainerService("web", "web", 1)
+	spec.Annotations.Labels[state.ComposeLabel] = "true"
+	return spec
+}
+
+// upgradedSwarm returns two nodes whose managers know limits.
+func upgradedSwarm(t *testing.T) stacktest.Fixture {
+	t.Helper()
+	f := stacktest.New(t, 2)
+	if err := f.Store.Update(t.Context(), featuregate.RecordRelease); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func TestNewProjectGetsANodeWithItsCPUs(t *testing.T) {
+	t.Parallel()
+	for _, small := range []string{"n0", "n1"} {
+		lacking := map[string]state.Need{small: state.NeedCPUs + "4-7"}
+		r, err := receiveLimits(t.Context(), upgradedSwarm(t), singleWeb(), state.Limits{CPUSet: "4-7"}, lacking)
+		if err != nil || !state.HasLimits(r.Specs()[0].Task) {
+			t.Errorf("only %s lacks the CPUs: got %v, want the service with its limit", small, err)
+		}
+	}
+}
+
+func TestPlanNamesTheNodesThatALimitTakesFromASingleTask(t *testing.T) {
+	t.Parallel()
+	f := upgradedSwarm(t)
+	f.EditRecord("n0", func(r *pair.Record) { r.Needs.Met = state.NeedSetOf([]state.Need{state.NeedSwarmd, state.NeedLimits}) })
+	runWithLimits(t, f, state.Limits{})
+	r, err := receiveLimits(t.Context(), f, singleWeb(), state.Limits{CPUShares: 512}, map[string]state.Need{"n1": state.NeedLimits})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := f.NewDeployment(r, f.Store)
+	written, err := d.Service(t.Context(), r.Specs()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	remarks := fmt.Sprint(remark.Of(d.Changes[0]))
+	if !state.HasLimits(written.Spec.Task) || !strings.Contains(remarks, "cannot move to n1") {
+		t.Errorf("got the limits %q and the remarks %s, want cpu_shares and a note about n1", state.LimitsText(written.Spec.Task), remarks)
+	}
+}
+
+func TestOlderSwarmctlKeepsTheKeysThatItDrops(t *testing.T) {
+	t.Parallel()
+	const both = "cpu_shares memswap_limit"
+	domain := state.HostSettings{ContainerOptions: state.ContainerOptions{DomainName: "example.test"}}
+	privileged, privilegedWithDomain := state.HostSettings{Privileged: true}, domain
+	privilegedWithDomain.Privileged = true
+	for name, c := range map[string]struct {
+		deployed, sent, want state.HostSettings
+		sentLimits, keys     string
+		raisesMemory         bool
+		isRollback, isLoss   bool
+	}{
+		"limits":                {keys: both},
+		"a conflict":            {raisesMemory: true, keys: "cpu_shares"},
+		"a rollback":            {isRollback: true},
+		"a current swarmctl":    {sentLimits: "{}", deployed: privilegedWithDomain, sent: privileged, want: privileged},
+		"other host settings":   {deployed: privilegedWithDomain, sent: privileged, want: privilegedWithDomain, keys: both},
+		"the only host setting": {deployed: domain, keys: both, isLoss: true},
+	} {
+		withSettings := func(h state.HostSettings, memory int64) *api.ServiceSpec {
+			spec := singleWeb()
+			spec.Task.Resources = &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: memory}}
+			state.SetHostSettings(spec.Task.GetContainer(), h)
+			return spec
+		}
+		f, old := upgradedSwarm(t), &api.Service{Id: "web", Spec: withSettings(c.deployed, 64<<20)}
+		state.SetLimits(old.Spec.Task.GetContainer(), state.Limits{CPUShares: 512, MemorySwap: 64 << 20})
+		if err := f.Store.Update(t.Context(), func(tx *store.Tx) error { return tx.Create(old) }); err != nil {
+			t.Fatal(err)
+		}
+		part := stacktest.ServicePart(withSettings(c.sent, 64<<20))
+		if c.raisesMemory {
+			part = stacktest.ServicePart(withSettings(c.sent, 128<<20))
+		}
+		part.GetService().Limits, part.GetService().HostSettingsComplete = c.sentLimits, true
+		r := f.Request([]*skep.StackPart{part})
+		r.Options.Rollback = c.isRollback
+		if err := r.AddLimits(t.Context(), f.Store.Read()); err != nil {
+			t.Fatal(err)
+		}
+		got := r.Services[0]
+		keys, settings := strings.Join(state.LimitsOf(got.Spec.Task).Keys(), " "), state.HostSettingsText(got.Spec.Task)
+		if keys != c.keys || settings != c.want.String() || got.HostSettingsComplete == c.isLoss {
+			t.Errorf("%s: got the limits %q and the host settings %q, complete: %v", name, keys, settings, got.HostSettingsComplete)
+		}
 	}
 }

@@ -36,7 +36,11 @@ func (r *Request) chooseMachines(s *store.Snapshot) *placement.Choice {
 		if service.GetLoopbackPorts() != "" && !pair.MachineOf(s.Nodes.Get, n).ServesLoopback() {
 			return false
 		}
-		return !state.HasHostSettings(service.GetSpec().GetTask()) || lackOf(s, service, n) == ""
+		if state.HasHostSettings(service.GetSpec().GetTask()) {
+			return lackOf(s, service, n) == ""
+		}
+		isFreeToChoose := svc.GetId() == "" && requested == nil // a limit moves no service, and overrules no user
+		return !isFreeToChoose || !lacksHardware(service, n)
 	})
 }
 

@@ -30,13 +30,15 @@ type Request struct {
 	absentDevices map[string][]state.Need
 	// leftOutLimits holds, by service, what AddLimits and LeaveOutUnmetLimits have removed.
 	leftOutLimits map[string][]leftOutLimit
+	// closedByLimits holds, by service, the nodes that LeaveOutUnmetLimits has found unable to take it over with its new limits.
+	closedByLimits map[string][]*api.Node
 }
 
 // NewRequest returns a stack without objects.
 func NewRequest(options *skep.StackOptions) *Request {
 	return &Request{
 		Options: options, declared: map[lookup.Key]bool{}, byName: map[string]*skep.StackService{}, absentDevices: map[string][]state.Need{},
-		leftOutLimits: map[string][]leftOutLimit{},
+		leftOutLimits: map[string][]leftOutLimit{}, closedByLimits: map[string][]*api.Node{},
 	}
 }
 

@@ -30,10 +30,10 @@ func TestDeployUserCannotRaiseAWeight(t *testing.T) {
 		old, next *api.Service
 		allowed   bool
 	}{
-		"the defaults":           {next: web(state.Limits{CPUShares: 1024, CPUSet: "0", BlockIO: state.BlockIO{Weight: 500}}), allowed: true},
+		"the defaults":           {next: web(state.Limits{CPUShares: 1024, CPUSet: "0", BlockIO: state.BlockIO{Weight: 100}}), allowed: true},
 		"more CPU":               {next: web(state.Limits{CPUShares: 1025})},
-		"more of all disks":      {next: web(state.Limits{BlockIO: state.BlockIO{Weight: 501}})},
-		"more of one disk":       {next: web(state.Limits{BlockIO: state.BlockIO{DeviceWeights: []state.DeviceWeight{{Path: "/dev/sda", Weight: 501}}}})},
+		"more of all disks":      {next: web(state.Limits{BlockIO: state.BlockIO{Weight: 101}})},
+		"more of one disk":       {next: web(state.Limits{BlockIO: state.BlockIO{DeviceWeights: []state.DeviceWeight{{Path: "/dev/sda", Weight: 101}}}})},
 		"an admin's weight":      {old: web(high), next: web(state.Limits{CPUShares: 2048, CPUSet: "0"}), allowed: true},
 		"more than an admin's":   {old: web(high), next: web(state.Limits{CPUShares: 2049})},
 		"an undo":                {old: lowered, next: web(high), allowed: true},

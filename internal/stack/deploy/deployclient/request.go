@@ -105,6 +105,15 @@ func (r *Request) services() (services []*skep.StackService) {
 	return services
 }
 
+// wireLimits says explicitly that a project's service has no limits. An empty field would keep the deployed ones.
+func wireLimits(s compose.Service) string {
+	text := s.Limits.String()
+	if text == "" && state.IsProject(s.Spec) {
+		return "{}"
+	}
+	return text
+}
+
 // wireService returns what the files say about one service.
 func wireService(s compose.Service) *skep.StackService {
 	service := &skep.StackService{
@@ -117,7 +126,7 @@ func wireService(s compose.Service) *skep.StackService {
 		CreatablePaths:       s.CreatablePaths,
 		ContainerName:        s.ContainerName,
 		HostSettingsComplete: s.HostSettingsComplete,
-		Limits:               s.Limits.String(),
+		Limits:               wireLimits(s),
 		UpdateOrderUnset:     s.UpdateOrderUnset,
 		EndpointModeSet:      s.EndpointModeSet,
 		PortModes:            s.PortModes,

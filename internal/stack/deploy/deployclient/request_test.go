@@ -1,0 +1,17 @@
+package deployclient
+
+import (
+	"testing"
+
+	"skep/api"
+	"skep/internal/project/compose"
+	"skep/internal/state"
+)
+
+func TestProjectWithoutLimitsSaysSo(t *testing.T) {
+	t.Parallel()
+	spec := &api.ServiceSpec{Annotations: &api.Annotations{Labels: map[string]string{state.ComposeLabel: "true"}}}
+	if got := wireService(compose.Service{Spec: spec}).Limits; got != "{}" {
+		t.Errorf("got %q, want {}, because the leader keeps the deployed limits if the field is empty", got)
+	}
+}
