@@ -43,7 +43,8 @@ func (n *node) newResponder() *nodelinknode.Responder {
 	var readImage func(context.Context, *skep.ReadNodeImageRequest, io.Writer) error
 	var copyFiles func(context.Context, *skep.NodeCopy, io.Reader, io.Writer) error
 	if n.engine != nil {
-		copyFiles = filecopynode.Copier{Engine: n.engine, Secrets: n.hostFilesDir()}.Copy
+		copier := &filecopynode.Copier{Engine: n.engine, Secrets: n.hostFilesDir(), PausedByBackup: n.dir.pausedByBackup}
+		copyFiles = copier.Copy
 		readImage = n.engine.ReadImage
 		handOver = keptfilesnode.New(n.engine).HandOver
 		reveal = keptfilesnode.NewRevealer(n.engine.Docker).Reveal

@@ -120,6 +120,9 @@ func (cp *copyCommand) run(ctx context.Context) error {
 
 func (cp *copyCommand) download(ctx context.Context, client skep.FileCopiesClient, replica *skep.CopyReplica) error {
 	remote := filecopyclient.Remote{Client: client, Replica: replica.Selector, Path: cp.remote}
+	remote.LeftOut = func(file string) {
+		fmt.Fprintf(cp.Err, "Left out %s: Docker does not copy the content of a secret, a config or a sent file\n", escape.Line(file))
+	}
 	options := &skep.CopyDownload{FollowLink: cp.followLink}
 	if cp.local == standardStream {
 		return remote.DownloadArchive(ctx, cp.Out, options)

@@ -97,14 +97,14 @@ func PauserMain() int {
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP) // swarmd may be gone
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	expired, released := time.After(limit), make(chan struct{})
-	err := eachContainer(socket, ids, func(docker *client.Client, id string) error {
-		// No deadline: a request that was given up could take effect after the container was resumed.
-		_, err := docker.ContainerPause(context.Background(), id, client.ContainerPauseOptions{})
-		return unlessStopped(err)
-	})
+	allowed, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	err := pauseAll(allowed, socket, ids)
 	status := 0
-	if err == nil {
+	if allowed.Err() != nil {
+		status = exitExpired
+	} else if err == nil {
+		released := make(chan struct{})
 		_, _ = os.Stdout.WriteString("\n") // if swarmd is gone, the input has ended too
 		go func() {
 			defer close(released)
@@ -112,7 +112,7 @@ func PauserMain() int {
 		}()
 		select {
 		case <-released:
-		case <-expired:
+		case <-allowed.Done():
 			status = exitExpired
 		case <-ctx.Done():
 			err = errors.New("the pause was interrupted")
@@ -123,6 +123,27 @@ func PauserMain() int {
 		return 1
 	}
 	return status
+}
+
+// pauseAll returns when the engine has answered for every container. That can take long for one which a copy has locked, so
+// each container is resumed as soon as allowed has ended. The caller resumes them again, and so learns of a failure.
+func pauseAll(allowed context.Context, socket string, ids []string) error {
+	ctx := context.WithoutCancel(allowed)
+	waiting, answered := context.WithCancel(allowed)
+	var resuming sync.WaitGroup
+	defer resuming.Wait()
+	defer answered()
+	return eachContainer(socket, ids, func(docker *client.Client, id string) error {
+		// No deadline: a request that was given up could take effect after the container was resumed.
+		_, err := docker.ContainerPause(ctx, id, client.ContainerPauseOptions{})
+		resuming.Go(func() {
+			<-waiting.Done()
+			if allowed.Err() != nil {
+				_ = resumeAll(ctx, socket, []string{id})
+			}
+		})
+		return unlessStopped(err)
+	})
 }
 
 func resumeAll(ctx context.Context, socket string, ids []string) error {

@@ -209,6 +209,9 @@ func (rn *Runner) savePaused(
 		ids = append(ids, c.ID)
 	}
 	active, err := rn.recordedPause(ctx, ids, limit)
+	if errors.Is(err, errPauseExpired) {
+		return passes, limit, overrunError{overrun(passes, limit)}
+	}
 	if err != nil {
 		return passes, 0, err
 	}

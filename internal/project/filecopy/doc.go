@@ -5,5 +5,7 @@
 //
 //   - A replica that does not run is reached only in a container that has its current spec, files and data.
 //   - No copy starts or succeeds while the service is moved or restored, or while a new task takes the container's files.
+//   - The second output of a copy lists the task's secrets and configs. swarmctl leaves them out of a download, and
+//     refuses to upload over them.
 //   - Only admins reach an engine whose archive API a container can redirect to the host's files.
 package filecopy

@@ -71,7 +71,13 @@ func (s *Server) Copy(stream skep.FileCopies_CopyServer) error {
 				return err
 			}
 		}
-		return stream.Send(out)
+		if err := stream.Send(out); err != nil {
+			return err
+		}
+		if _, isFirst := out.GetOutput().(*skep.TunnelOutput_Started); isFirst {
+			return stream.Send(listOutput(c.providedFiles(first.GetOperation())))
+		}
+		return nil
 	}
 	recv := func() (*skep.TunnelInput, error) {
 		r, err := stream.Recv()

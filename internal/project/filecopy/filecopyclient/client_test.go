@@ -57,7 +57,9 @@ type node struct {
 
 func sending(content []byte, isLost bool) *node {
 	n := &node{outputs: []*skep.TunnelOutput{
-		{Output: &skep.TunnelOutput_Started{}}, {Output: &skep.TunnelOutput_Stdout{Stdout: content}},
+		{Output: &skep.TunnelOutput_Started{}},
+		{Output: &skep.TunnelOutput_Stderr{Stderr: []byte("null\n")}},
+		{Output: &skep.TunnelOutput_Stdout{Stdout: content}},
 	}}
 	if !isLost {
 		n.outputs = append(n.outputs, &skep.TunnelOutput{Output: &skep.TunnelOutput_Exit{}})

@@ -17,6 +17,8 @@ type Remote struct {
 	Client  skep.FileCopiesClient
 	Replica *skep.TaskSelector
 	Path    string
+	// LeftOut gets each secret, config and sent file that a download omits.
+	LeftOut func(path string)
 }
 
 // Download copies the path to a local one.
@@ -46,18 +48,26 @@ func (r Remote) download(ctx context.Context, options *skep.CopyDownload, consum
 	}
 	content, received := io.Pipe()
 	defer content.Close()
+	list, stderr := io.Pipe()
 	receiver.Go(func() {
-		_, err := session.Wait(received, io.Discard)
+		_, err := session.Wait(received, stderr)
+		stderr.CloseWithError(err)
 		received.CloseWithError(err)
 	})
-	err = consume(content)
+	files, err := readProvided(list)
+	if err != nil {
+		return err
+	}
+	filtered := files.leaveOut(content, r.Path, r.LeftOut)
+	defer filtered.Close()
+	err = consume(filtered)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("the copy is incomplete, perhaps because a file shrank while Docker read it: %w", err)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(io.Discard, content)
+	_, err = io.Copy(io.Discard, io.MultiReader(filtered, content))
 	return err
 }
 

@@ -55,23 +55,28 @@ func checkReadable(root string) error {
 
 // Upload copies a local file or folder to the path. copyUIDGID is the engine's option of that name.
 func (r Remote) Upload(ctx context.Context, source Source, copyUIDGID bool) error {
-	content, err := archive.TarResource(source.info)
-	if err != nil {
-		return err
+	open := func(files provided) (io.ReadCloser, error) {
+		if err := files.checkSource(source, r.Path); err != nil {
+			return nil, err
+		}
+		return archive.TarResource(source.info)
 	}
-	defer content.Close()
-	_, name := archive.SplitPathDirEntry(source.info.Path)
-	return r.upload(ctx, content, &skep.CopyUpload{
-		SourceName: cmp.Or(source.info.RebaseName, name), SourceIsDirectory: source.info.IsDir, CopyUidGid: copyUIDGID,
-	})
+	return r.upload(ctx, open, &skep.CopyUpload{SourceName: source.name(), SourceIsDirectory: source.info.IsDir, CopyUidGid: copyUIDGID})
+}
+
+// name returns the name of the first entry in the source's archive.
+func (s Source) name() string {
+	_, name := archive.SplitPathDirEntry(s.info.Path)
+	return cmp.Or(s.info.RebaseName, name)
 }
 
 // UploadArchive unpacks a tar archive into the path, which must be a folder.
 func (r Remote) UploadArchive(ctx context.Context, content io.Reader, copyUIDGID bool) error {
-	return r.upload(ctx, content, &skep.CopyUpload{CopyUidGid: copyUIDGID})
+	open := func(files provided) (io.ReadCloser, error) { return files.guardArchive(content, r.Path) }
+	return r.upload(ctx, open, &skep.CopyUpload{CopyUidGid: copyUIDGID})
 }
 
-func (r Remote) upload(ctx context.Context, content io.Reader, options *skep.CopyUpload) error {
+func (r Remote) upload(ctx context.Context, open func(provided) (io.ReadCloser, error), options *skep.CopyUpload) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	operation := &skep.CopyOperation{Path: r.Path, Direction: &skep.CopyOperation_Upload{Upload: options}}
@@ -79,13 +84,30 @@ func (r Remote) upload(ctx context.Context, content io.Reader, options *skep.Cop
 	if err != nil {
 		return err
 	}
+	list, stderr := io.Pipe()
+	defer stderr.Close()
+	feed := func() error {
+		files, err := readProvided(list)
+		if err != nil {
+			return err
+		}
+		content, err := open(files)
+		if err != nil {
+			return err
+		}
+		defer content.Close()
+		if err := session.Feed(fullReader{content}); err != nil {
+			return fmt.Errorf("send the source: %w", err)
+		}
+		return nil
+	}
 	// Nothing can interrupt a read of standard input, so no one waits for this goroutine.
 	go func() {
-		if err := session.Feed(fullReader{content}); err != nil {
-			cancel(fmt.Errorf("read the source: %w", err))
+		if err := feed(); err != nil {
+			cancel(err)
 		}
 	}()
-	_, err = session.Wait(io.Discard, io.Discard)
+	_, err = session.Wait(io.Discard, stderr)
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

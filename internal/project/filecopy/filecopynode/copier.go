@@ -3,6 +3,7 @@ package filecopynode
 import (
 	"context"
 	"io"
+	"sync"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -20,10 +21,16 @@ type Copier struct {
 	Engine *localengine.Engine
 	// Secrets is where the tasks with host settings have their secrets and configs.
 	Secrets taskfiles.Dir
+	// PausedByBackup returns the IDs of the containers that a backup has paused, or is about to pause.
+	PausedByBackup func() []string
+
+	mu sync.Mutex
+	// holders counts the copies that use the stand-ins of each task.
+	holders map[string]int
 }
 
 // Copy reads the archive of an upload from in, or writes that of a download to out. r must name a task.
-func (c Copier) Copy(ctx context.Context, r *skep.NodeCopy, in io.Reader, out io.Writer) error {
+func (c *Copier) Copy(ctx context.Context, r *skep.NodeCopy, in io.Reader, out io.Writer) error {
 	taskID, err := keptfilesnode.Holder(ctx, c.Engine, r.GetTaskIds())
 	if err != nil {
 		return err
@@ -40,15 +47,15 @@ func (c Copier) Copy(ctx context.Context, r *skep.NodeCopy, in io.Reader, out io
 		return err
 	}
 	if inspected.Container.State.Status == container.StateExited {
-		// The engine needs the source of every mount, and the secrets of a task are removed when it ends.
-		defer func() { _ = c.Secrets.Remove(taskID) }() // only empty files would remain
-		for _, m := range inspected.Container.Mounts {
-			if err := c.Secrets.StandIn(taskID, m.Source); err != nil {
-				return err
-			}
+		defer c.releaseStandIns(taskID)
+		if err := c.holdStandIns(taskID, inspected.Container.Mounts); err != nil {
+			return err
 		}
 	}
-	operation := r.GetOperation()
+	return c.unlessPaused(ctx, found.ID, func(ctx context.Context) error { return perform(ctx, found, r.GetOperation(), in, out) })
+}
+
+func perform(ctx context.Context, found *taskcontainer.Container, operation *skep.CopyOperation, in io.Reader, out io.Writer) error {
 	switch direction := operation.GetDirection().(type) {
 	case *skep.CopyOperation_Download:
 		return download(ctx, found, operation.GetPath(), direction.Download, out)

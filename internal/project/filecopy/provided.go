@@ -1,0 +1,45 @@
+package filecopy
+
+import (
+	"encoding/json"
+	"path"
+
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+// providedFiles returns the paths of the secrets and configs, which include sent files, that an operation must not touch.
+//
+// The archive API does not mount a swarm's secrets and configs, and shows what lies under them. It does mount live files, and
+// the files of a task with host settings until that task ends. The next task gets all of them anew, whatever was uploaded.
+func (c target) providedFiles(operation *skep.CopyOperation) []string {
+	isDownload := operation.GetDownload() != nil
+	if isDownload && hasStarted(c.task) && state.HasHostSettings(c.task.GetSpec()) {
+		return nil
+	}
+	var paths []string
+	add := func(dir, name string) {
+		if path.IsAbs(name) {
+			dir = "/"
+		}
+		paths = append(paths, path.Join(dir, name))
+	}
+	container, live := c.task.GetSpec().GetContainer(), state.LiveFiles(c.task)
+	for _, secret := range container.GetSecrets() {
+		add("/run/secrets", secret.GetFile().GetName())
+	}
+	for _, config := range container.GetConfigs() {
+		name := config.GetFile().GetName()
+		isReadable := isDownload && live[name] != ""
+		if name != "" && !isReadable {
+			add("/", name)
+		}
+	}
+	return paths
+}
+
+// listOutput returns the output that tells the caller the provided files: one line of JSON on stderr.
+func listOutput(paths []string) *skep.TunnelOutput {
+	line, _ := json.Marshal(paths) // strings always encode
+	return &skep.TunnelOutput{Output: &skep.TunnelOutput_Stderr{Stderr: append(line, '\n')}}
+}
