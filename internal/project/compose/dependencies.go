@@ -38,7 +38,8 @@ func (b *builder) dependencies(name string) []Dependency {
 	all := b.extras[name].dependsOn
 	for _, other := range sortedKeys(all) {
 		dependency := all[other]
-		if b.failed["services."+other] { // it is defined, but invalid
+		isRefusedJob := b.failed["jobs"] && child(b.model, "jobs")[other] != nil
+		if b.failed["services."+other] || isRefusedJob { // it is defined, but invalid
 			continue
 		}
 		if b.deployed(other) {

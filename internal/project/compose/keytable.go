@@ -37,7 +37,7 @@ func keyTable() []keyRow {
 		{keys: "jobs", fate: refused, refusal: "a stack has no triggered jobs", warning: "a stack has no triggered jobs", instead: replaceJobs},
 
 		// What a service runs
-		{in: service, keys: "image platform entrypoint command working_dir user group_add init tty stdin_open", fate: applied},
+		{in: service, keys: "image entrypoint command working_dir user group_add init tty stdin_open", fate: applied},
 		{in: service, keys: "environment env_file labels label_file profiles restart scale stop_signal stop_grace_period", fate: applied},
 		{in: service, keys: "extends extends.service extends.file logging logging.driver logging.options", fate: applied},
 		{in: service, keys: "depends_on healthcheck secrets configs", fate: applied},
@@ -48,6 +48,7 @@ func keyTable() []keyRow {
 		{in: service + ".configs.[]", keys: fileKeys, fate: applied},
 		{in: service, keys: "develop attach", fate: noEffect},
 		{in: service, keys: "pull_policy pull_refresh_after annotations", fate: differs},
+		{in: service, keys: "platform", fate: differs}, // translatePlatform words the note
 		{in: service, keys: "pre_start", fate: refused, refusal: "a swarm runs no hooks", instead: replacePreStart},
 		{in: service, keys: "post_start", fate: refused, refusal: "a swarm runs no hooks, and has no equivalent of this one, " +
 			"but the entrypoint can run the command, or a one-shot service if it only prepares a volume"},
@@ -77,7 +78,7 @@ func keyTable() []keyRow {
 		{in: service + ".devices.[]", keys: "source target permissions", fate: applied},
 		{in: service + ".gpus.[]", keys: deviceKeys, fate: applied},
 		{in: service, keys: "runtime", fate: applied, byDefault: "runc"},
-		{in: service, keys: "cgroup", fate: applied, byDefault: "private"},
+		{in: service, keys: "cgroup", fate: differs, warning: "the engine's default applies, which is private only with cgroup v2"},
 		{in: service, keys: "umask domainname", fate: applied},
 		{in: service, keys: "ipc", values: "service: container:", fate: refused, refusal: namespaces},
 		{in: service, keys: "ipc", fate: differs, byDefault: "private"},

@@ -8,6 +8,7 @@ import (
 
 	"skep/internal/state"
 	"skep/internal/sys/cron"
+	"skep/internal/sys/escape"
 )
 
 // This file replaces pre_start and jobs with services that run to completion.
@@ -18,6 +19,9 @@ func replacePreStart(r *replacement, service string) (string, error) {
 	shared, err := r.sharedMounts(service, map[string]bool{service: true})
 	if err != nil {
 		return "", err
+	}
+	if isGlobal := child(parent, "deploy")["mode"] == "global"; isGlobal && len(shared) > 0 {
+		return "", errors.New("a one-shot service cannot prepare the mounts of a global service on each machine")
 	}
 	after := mapping{}
 	for other, d := range r.written[service].DependsOn {
@@ -32,6 +36,7 @@ func replacePreStart(r *replacement, service string) (string, error) {
 		if err := r.addContainer(name, q, oneShotSettings(parent, hook), shared); err != nil {
 			return "", err
 		}
+		r.addConstraints(name, service)
 		if len(after) > 0 {
 			r.section("services", name)["depends_on"] = after
 		}
@@ -76,7 +81,9 @@ func (r *replacement) addContainer(name string, q quoter, settings mapping, shar
 		all[target] = m
 	}
 	service := r.section("services", name)
-	r.addMounts(service, all)
+	if err := r.addMounts(name, all); err != nil {
+		return err
+	}
 	for _, setting := range sortedKeys(settings) {
 		value := settings[setting]
 		isReplaced := slices.Contains([]string{"volumes", "volumes_from", "triggers", "name", "#extensions"}, setting)
@@ -101,8 +108,8 @@ func replaceJobs(r *replacement, _ string) (string, error) {
 	for _, name := range sortedKeys(jobs) {
 		job, q := child(jobs, name), r.quoterOf("jobs", name)
 		schedules := list(child(job, "triggers")["schedule"])
-		if len(schedules) > 0 && r.isDependency(name) {
-			return "", fmt.Errorf("nothing can depend on a scheduled job such as %s", name)
+		if err := r.checkDependents(name, len(schedules) > 0); err != nil {
+			return "", err
 		}
 		if len(schedules) == 0 {
 			if err := r.addManualJob(name, q, job); err != nil {
@@ -119,29 +126,39 @@ func replaceJobs(r *replacement, _ string) (string, error) {
 	return "services", nil
 }
 
-// isDependency reports whether a service or a job depends on a job.
-func (r *replacement) isDependency(job string) bool {
-	for _, section := range []string{"services", "jobs"} {
-		all := child(r.model, section)
-		for name := range all {
-			if child(child(all, name), "depends_on")[job] != nil {
-				return true
-			}
-		}
-	}
-	return false
+// dependents returns the keys of the services, or of the jobs, that depend on a job.
+func (r *replacement) dependents(section, job string) []string {
+	all := child(r.model, section)
+	return slices.DeleteFunc(sortedKeys(all), func(name string) bool { return child(child(all, name), "depends_on")[job] == nil })
 }
 
-// addManualJob gives a job a profile, so that no deploy starts it, unless another one waits for it.
-func (r *replacement) addManualJob(name string, q quoter, job mapping) error {
-	settings := maps.Clone(job)
-	if r.isDependency(name) {
-		r.notef("%s also runs during a deploy, because it is a dependency.", name)
-	} else {
-		name = r.unusedName(name)
-		settings["profiles"] = []any{"manual"}
-		r.notef("Run %s with: swarmctl run %[1]s", name)
+// checkDependents accepts only the dependents for which Compose, too, runs a job at every deploy.
+func (r *replacement) checkDependents(job string, isScheduled bool) error {
+	services, jobs := r.dependents("services", job), r.dependents("jobs", job)
+	if isScheduled && len(services)+len(jobs) > 0 {
+		return fmt.Errorf("nothing can depend on a scheduled job such as %s", job)
 	}
+	others := slices.DeleteFunc(services, func(name string) bool { return len(r.written[name].Profiles) == 0 })
+	if others = append(others, jobs...); len(others) > 0 {
+		return fmt.Errorf("%s would run at every deploy, and not only before %s", job, others[0])
+	}
+	return nil
+}
+
+// addManualJob gives a job a profile, so that no deploy starts it, unless a service waits for it.
+func (r *replacement) addManualJob(name string, q quoter, job mapping) error {
+	if len(r.dependents("services", name)) > 0 {
+		r.notef("%s also runs during a deploy, because it is a dependency.", name)
+		return r.addContainer(name, q, job, nil)
+	}
+	// With its own profiles, a deploy that selects one would start the job. Its dependencies may still need them.
+	command := "swarmctl run"
+	for _, profile := range list(job["profiles"]) {
+		command += " --profile " + escape.Argument(text(profile))
+	}
+	name, settings := r.unusedName(name), maps.Clone(job)
+	settings["profiles"] = []any{"manual"}
+	r.notef("Run %s with: %s %[1]s", name, command)
 	return r.addContainer(name, q, settings, nil)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 )
@@ -36,7 +37,9 @@ func replaceVolumesFrom(r *replacement, service string) (string, error) {
 	}
 	settings := r.section("services", service)
 	settings["volumes_from"] = reset()
-	r.addMounts(settings, shared)
+	if err := r.addMounts(service, shared); err != nil {
+		return "", err
+	}
 	// volumes_from has implied this order, in which the image of the other service fills a new volume.
 	for _, entry := range list(r.merged(service)["volumes_from"]) {
 		other, _ := r.parseVolumesFrom(text(entry))
@@ -111,20 +114,41 @@ func (r *replacement) sharedMounts(service string, borrowers map[string]bool) (m
 }
 
 // addMounts gives a service of the document its volumes.
-func (r *replacement) addMounts(service mapping, all mountsByTarget) {
+func (r *replacement) addMounts(name string, all mountsByTarget) error {
 	for _, target := range sortedKeys(all) {
 		m := all[target]
 		settings := maps.Clone(m.settings)
 		q := r.quoterOf(m.section, m.owner)
 		isAnonymous := settings["type"] == "volume" && text(settings["source"]) == ""
 		if isAnonymous && !m.isPrivate {
+			if path.Base(target) == "node_modules" {
+				return fmt.Errorf("%.200s of %s would need a named volume, which no new image renews", target, m.owner)
+			}
 			settings["source"] = r.nameVolume(m.owner, target)
+			r.notef("%s replaces an anonymous volume of %s. All replicas share it, and no build renews it.", settings["source"], m.owner)
+			r.notef(`If %s is deployed, first follow "Naming an image volume" in docs/reference/compose.md.`, m.owner)
 			r.addMount(r.section("services", m.owner), quoteMount(q, settings))
 		}
 		if m.readOnly {
 			settings["read_only"] = true
 		}
-		r.addMount(service, quoteMount(q, settings))
+		if settings["type"] == "bind" && !m.isPrivate { // unlike a volume, a folder keeps no services together
+			r.addConstraints(name, m.owner)
+		}
+		r.addMount(r.section("services", name), quoteMount(q, settings))
+	}
+	return nil
+}
+
+// addConstraints gives a service of the document the placement constraints of a service of the files.
+func (r *replacement) addConstraints(name, from string) {
+	constraintsOf := func(service mapping) []any { return list(child(child(service, "deploy"), "placement")["constraints"]) }
+	for _, constraint := range constraintsOf(r.merged(from)) {
+		quoted, added := r.quoterOf("services", from).restore("constraints", constraint), constraintsOf(r.section("services", name))
+		isPresent := slices.Contains(added, quoted) || slices.Contains(constraintsOf(r.merged(name)), constraint)
+		if !isPresent {
+			r.section("services", name, "deploy", "placement")["constraints"] = append(added, quoted)
+		}
 	}
 }
 

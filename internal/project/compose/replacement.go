@@ -2,6 +2,7 @@ package compose
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -36,6 +37,9 @@ func (t *translator) refuse(at place, row keyRow) {
 		t.unsupported(at.key, fmt.Sprintf("%s, and there is no equivalent, because %v", row.refusal, err))
 		return
 	}
+	if file := t.at(at.key).File; t.hasOverride && file != t.lastFile {
+		r.notef("This has the values of all files. A deploy of %s without %s is still refused.", file, t.lastFile)
+	}
 	document, err := r.format()
 	if err != nil {
 		t.unsupported(at.key, row.refusal)
@@ -60,7 +64,9 @@ func (r *replacement) format() (string, error) {
 }
 
 func (r *replacement) notef(format string, args ...any) {
-	r.notes = append(r.notes, fmt.Sprintf(format, args...))
+	if note := fmt.Sprintf(format, args...); !slices.Contains(r.notes, note) {
+		r.notes = append(r.notes, note)
+	}
 }
 
 func (r *replacement) quoterOf(section, name string) quoter {

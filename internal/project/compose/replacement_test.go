@@ -15,11 +15,17 @@ import (
 // It returns the services by key, and the text of the errors.
 func replaced(t *testing.T, files map[string]string, env ...string) (map[string]Service, string) {
 	t.Helper()
+	return replacedWith(t, files, Options{Env: env, Profiles: []string{"*"}})
+}
+
+// replacedWith is replaced with the profiles of both loads, and the variables and targets of the second.
+func replacedWith(t *testing.T, files map[string]string, second Options) (map[string]Service, string) {
+	t.Helper()
 	dir := t.TempDir()
 	for name, content := range files {
 		write(t, dir, name, content)
 	}
-	options := Options{Name: "app", Compose: true, Files: []string{filepath.Join(dir, "compose.yml")}}
+	options := Options{Name: "app", Compose: true, Profiles: second.Profiles, Files: []string{filepath.Join(dir, "compose.yml")}}
 	_, err := Load(t.Context(), options)
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
@@ -34,7 +40,7 @@ func replaced(t *testing.T, files map[string]string, env ...string) (map[string]
 		text += document
 	}
 	write(t, dir, "compose.yml", text)
-	options.Env, options.Profiles = env, []string{"*"}
+	options.Env, options.Targets = second.Env, second.Targets
 	stack, err := Load(t.Context(), options)
 	if err != nil {
 		t.Fatalf("%v\nin:\n%s", err, text)
@@ -75,6 +81,7 @@ func summary(s Service) string {
 		after = append(after, d.Service+":"+strings.TrimPrefix(string(d.Condition), "service_"))
 	}
 	add("after", after...)
+	add("on", s.Spec.GetTask().GetPlacement().GetConstraints()...)
 	return strings.Join(parts, " ")
 }
 
@@ -181,6 +188,53 @@ volumes:
 			t.Errorf("%q is missing in:\n%s", want, message)
 		}
 	}
+}
+
+func TestNoDeployStartsAManualJob(t *testing.T) {
+	t.Parallel()
+	files := map[string]string{"compose.yml": `
+services:
+  web: {image: web}
+  helper: {image: helper, profiles: [tools]}
+jobs:
+  seed: {image: seed, profiles: [tools], depends_on: [helper], triggers: {manual: true}}`}
+	services, message := replacedWith(t, files, Options{Profiles: []string{"tools"}})
+	expectServices(t, services, map[string]string{"web": "web", "helper": "helper"})
+	if !strings.Contains(message, "swarmctl run --profile tools seed\n") {
+		t.Errorf("the command lacks the profile:\n%s", message)
+	}
+	services, _ = replacedWith(t, files, Options{Profiles: []string{"tools"}, Targets: []string{"seed"}})
+	expectServices(t, services, map[string]string{"web": "web", "helper": "helper", "seed": "seed after=app_helper:started"})
+}
+
+func TestJobThatAServiceAwaitsRunsAtADeploy(t *testing.T) {
+	t.Parallel()
+	services, _ := replacedWith(t, map[string]string{"compose.yml": `
+services:
+  web: {image: web, depends_on: {seed: {condition: service_completed_successfully}}}
+jobs:
+  seed: {image: seed, triggers: {manual: true}}`}, Options{})
+	expectServices(t, services, map[string]string{"web": "web after=app_seed:completed_successfully", "seed": "seed job"})
+}
+
+func TestReplacementKeepsThePlacement(t *testing.T) {
+	t.Parallel()
+	services, _ := replaced(t, map[string]string{"compose.yml": `
+services:
+  db:
+    image: db
+    volumes: ["/srv/db:/data"]
+    deploy: {placement: {constraints: ["node.hostname==${NODE:-b}"]}}
+  web: {image: web, pre_start: [{command: a}], deploy: {placement: {constraints: [node.role==worker]}}}
+  backup: {image: backup, volumes_from: [db], deploy: {placement: {constraints: [node.role==worker]}}}
+  same: {image: same, volumes_from: [db], deploy: {placement: {constraints: [node.hostname==b]}}}`})
+	expectServices(t, services, map[string]string{
+		"db":            "db mounts=/srv/db:/data on=node.hostname==b",
+		"web":           "web after=app_web-pre-start:completed_successfully on=node.role==worker",
+		"web-pre-start": "web job args=a on=node.role==worker",
+		"backup":        "backup mounts=/srv/db:/data after=app_db:started on=node.role==worker,node.hostname==b",
+		"same":          "same mounts=/srv/db:/data after=app_db:started on=node.hostname==b",
+	})
 }
 
 func TestReplacementShowsNoSecret(t *testing.T) {

@@ -131,16 +131,10 @@ func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
 				continue // the link is also a dependency, which is reported
 			}
 			s.dropImpliedRestart(target)
-			for network := range s.Networks {
-				if other.Networks[network] == nil {
-					continue
-				}
-				if alias == "" { // a link provides the name even if the other service has switched that alias off
-					other.addAlias(network, target)
-					continue
-				}
+			alias = cmp.Or(alias, target)
+			for _, network := range s.networksOfLink(other, alias) {
 				id := [2]string{network, alias}
-				if services[alias].ServiceConfig != nil && services[alias].Networks[network] != nil {
+				if services[alias].ServiceConfig != nil && services[alias].hasNameOn(network) {
 					owners[id] = alias
 				}
 				if owners[id] = cmp.Or(owners[id], target); owners[id] != target {
@@ -152,6 +146,27 @@ func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
 		}
 		s.Links = nil
 	}
+}
+
+// hasNameOn reports whether the key of the service resolves on a network.
+func (s serviceTranslator) hasNameOn(network string) bool {
+	a := s.Networks[network]
+	return a != nil && (!s.extras.withoutNameAlias[network] || slices.Contains(a.Aliases, s.Name))
+}
+
+// networksOfLink returns the networks on which a link adds its alias to the other service. A whole network sees an alias,
+// so a name that the other service has switched off returns only if the link needs it, and only on one network.
+func (s serviceTranslator) networksOfLink(other serviceTranslator, alias string) []string {
+	common := slices.DeleteFunc(sortedKeys(s.Networks), func(network string) bool { return other.Networks[network] == nil })
+	if alias != other.Name || len(common) == 0 {
+		return common
+	}
+	if slices.ContainsFunc(common, other.hasNameOn) {
+		return nil
+	}
+	s.note("links", "%s resolves on the whole network %s, despite use_service_name_alias: false, because a link becomes an alias",
+		alias, common[0])
+	return common[:1]
 }
 
 // isOnlyForIPv6 reports whether p is bound to [::], and no other entry opens the same port to IPv4.
