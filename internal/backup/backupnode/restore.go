@@ -15,7 +15,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/data/anonymous/anonymousnode"
-	"skep/internal/data/imagevolume"
 	"skep/internal/state"
 	"skep/internal/sys/mounttable"
 	"skep/model"
@@ -50,7 +49,7 @@ func (rn *Runner) stageOf(ctx context.Context, restoreID string, d *skep.NodeDat
 
 // targetOf returns where restored data belongs. It creates a missing volume.
 func (rn *Runner) targetOf(ctx context.Context, d *skep.NodeData) (string, error) {
-	path, err := rn.locate(ctx, d)
+	path, err := rn.locateTarget(ctx, d)
 	switch {
 	case !errors.Is(err, errAbsent):
 		return path, err
@@ -104,10 +103,7 @@ func (rn *Runner) fetch(ctx context.Context, repository restic.Repository, r *sk
 // prepare empties a stage, and refuses what would fail in the exchange, after the tasks have stopped. It returns the
 // path of the present data, or "".
 func (rn *Runner) prepare(ctx context.Context, s stage, d *skep.NodeData) (string, error) {
-	if err := rn.reopen(ctx, d); err != nil {
-		return "", err
-	}
-	target, err := rn.locate(ctx, d)
+	target, err := rn.locateTarget(ctx, d)
 	if err != nil && !errors.Is(err, errAbsent) {
 		return "", err
 	}
@@ -118,16 +114,21 @@ func (rn *Runner) prepare(ctx context.Context, s stage, d *skep.NodeData) (strin
 	return target, s.prepare(mounts, d, target)
 }
 
-// reopen gives an image volume a directory again, if a deploy has moved its files to a named volume.
-func (rn *Runner) reopen(ctx context.Context, d *skep.NodeData) error {
-	if !imagevolume.IsOfReplica(d.Name) || d.Path != "" {
-		return nil
+// locateTarget is like locate, but accepts an image volume that a deploy has emptied. Its directory stays missing until the
+// exchange renames the restored data there, so that no task starts without data. An undo would lose its holder's directory.
+func (rn *Runner) locateTarget(ctx context.Context, d *skep.NodeData) (string, error) {
+	path, err := rn.locate(ctx, d)
+	if emptied, isEmptied := errors.AsType[*emptiedError](err); isEmptied && d.ReplacedCopy == "" {
+		return emptied.dir, nil
 	}
-	found, err := rn.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{})
-	if err != nil {
-		return nil //nolint:nilerr // locate tells a missing volume from a failure
-	}
-	return anonymousnode.Reopen(found.Volume.Mountpoint)
+	return path, err
+}
+
+// emptiedError says that a deploy has moved dir, the directory of an image volume, to a named volume.
+type emptiedError struct{ dir, into string }
+
+func (e *emptiedError) Error() string {
+	return fmt.Sprintf("a deploy has moved its files to volume %.200s: mount that volume in its place, and deploy with --backup=false", e.into)
 }
 
 // fill fetches a snapshot into its stage.
@@ -247,7 +248,7 @@ func (rn *Runner) undo(ctx context.Context, r *skep.NodeBackupRequest) (*skep.No
 
 func (rn *Runner) takeBack(ctx context.Context, restoreID string, d *skep.NodeData) error {
 	s, stageErr := rn.stageOf(ctx, restoreID, d, false)
-	target, targetErr := rn.locate(ctx, d)
+	target, targetErr := rn.locateTarget(ctx, d)
 	if errors.Is(stageErr, errAbsent) || errors.Is(targetErr, errAbsent) {
 		return nil
 	}
@@ -271,7 +272,8 @@ func (rn *Runner) takeBack(ctx context.Context, restoreID string, d *skep.NodeDa
 		return lasting(ctx, d, err)
 	}
 	rn.forgetImages(ctx, d)
-	if d.Path == "" && !hasData(target) {
+	isEmptied := anonymousnode.EmptiedInto(target) != ""
+	if d.Path == "" && !hasData(target) && !isEmptied {
 		// The exchange has created the volume. If a container has it by now, it stays, and is empty.
 		_, _ = rn.Engine.Docker(ctx).VolumeRemove(ctx, d.Name, client.VolumeRemoveOptions{})
 	}

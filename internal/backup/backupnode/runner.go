@@ -18,6 +18,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/data/anonymous/anonymousnode"
 	"skep/internal/data/claims"
 	"skep/internal/engine/nodelink"
 	"skep/model"
@@ -173,6 +174,9 @@ func (rn *Runner) locate(ctx context.Context, d *skep.NodeData) (string, error) 
 			return "", model.Errorf(model.Precondition, "it has driver options, so its data is elsewhere")
 		}
 		path = found.Volume.Mountpoint
+		if into := anonymousnode.EmptiedInto(path); into != "" {
+			return "", model.Errorf(model.Precondition, "%w", &emptiedError{dir: path, into: into})
+		}
 	}
 	resolved, err := filepath.EvalSymlinks(path)
 	switch {

@@ -31,7 +31,7 @@ func isCarriedAway(s *store.Snapshot, volume string) bool {
 }
 
 // emptiedImageVolumes returns the claims to the image volumes on n whose files a deploy has moved to a named volume. Such
-// a volume has no directory, so its node reports it as unreadable until it is deleted.
+// a volume has no directory, so its node reports it as unreadable.
 func (x *Index) emptiedImageVolumes(s *store.Snapshot, n *api.Node) (emptied []*skep.VolumeClaim) {
 	for _, c := range x.all() {
 		if c.NodeId != n.GetId() || !isCarriedAway(s, c.Volume) {

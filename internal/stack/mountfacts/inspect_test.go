@@ -155,9 +155,15 @@ func TestNamedVolumesThatHideANewBuild(t *testing.T) {
 		if got := web.GetService().MountFacts.SeededFolders; (len(got) > 0) != c.warns {
 			t.Errorf("%s: got %q", name, got)
 		}
-		if c.warns {
-			stacktest.ExpectWarning(t, f.MustPlan(web), "its build has changed the files at /app/static, but volume app_static hides them")
+		if !c.warns {
+			continue
 		}
+		parts, advice := []*skep.StackPart{web}, "remove that mount"
+		if c.other != nil {
+			parts, advice = append(parts, c.other), "overwrite them at each deploy"
+		}
+		stacktest.ExpectWarning(t, f.MustPlan(parts...), "its build has changed the files at /app/static, but volume app_static hides them; "+
+			"that is right if the volume has data; if it has only files of the build, "+advice)
 	}
 }
 

@@ -116,6 +116,7 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
 				remark.AddWarnings(c, remark.Folder, d.missingPathWarnings(c.Name)...)
 				remark.AddWarnings(c, remark.UnnamedData, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
+				remark.AddWarnings(c, remark.UnnamedData, sim.emptiedVolumeWarnings(d.written[c.Name])...)
 				if old == nil {
 					remark.AddWarnings(c, remark.UnnamedData, sim.renamedServiceWarnings(d.written[c.Name], d.written)...)
 				}

@@ -16,6 +16,7 @@ import (
 	"skep/internal/stack/lookup"
 	"skep/internal/stack/remark"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/internal/sys/version"
 	"skep/model"
 	"skep/store"
@@ -63,9 +64,10 @@ func imageCarryNote(c carry, hasBackups bool) remark.Remark {
 	note := remark.Remark{
 		Code: remark.UnnamedData, Severity: remark.Note,
 		Text: fmt.Sprintf("volume %s gets the files of its image volume %s on %s", c.request.To, c.name, state.NodeName(c.node)),
+		Next: "if this deploy fails before it updates the service, deploy again at once, because the service cannot restart until then",
 	}
 	if hasBackups {
-		note.Next = "the existing backups have them under the old name, so run 'swarmctl backup run' afterwards"
+		note.Next += "; the existing backups have them under the old name, so run 'swarmctl backup run' afterwards"
 	}
 	return note
 }
@@ -141,14 +143,34 @@ func (s *Planner) wouldMixFiles(ctx context.Context, d *dryDeployment, c carry) 
 	return slices.ContainsFunc(report.GetFiles(), (*skep.VolumeFile).GetHasContent)
 }
 
-// emptiedVolumes returns the image volumes on n whose files an earlier deploy may have moved, and that nothing claims. The
-// node deletes only those that it has emptied itself.
-func (p *Prediction) emptiedVolumes(x *claims.Index, n *api.Node) (emptied []string) {
-	for _, v := range x.Inventory(n.GetId()).GetReport().GetVolumes() {
-		isOfStack := v.Project == p.Plan.Stack && imagevolume.IsOfReplica(v.Name)
-		if isOfStack && v.Unreadable && !x.HasClaim(p.Before, v.Name) {
-			emptied = append(emptied, v.Name)
+// predatesImageCarries reports whether the swarmd of n is known to refuse the carry of an image volume with data.
+func predatesImageCarries(s *store.Snapshot, n *api.Node) bool {
+	running := pair.MachineOf(s.Nodes.Get, n).Swarmd.GetDescription().GetEngine().GetEngineVersion()
+	return running != "" && version.ReleaseOf(running) < imageCarriesSince
+}
+
+// emptiedVolumeWarnings names the image volumes of svc, which may be nil, whose files an earlier deploy has moved. No task
+// can start with such a volume.
+func (s *simulation) emptiedVolumeWarnings(svc *api.Service) (warnings []string) {
+	for _, m := range lookup.MountsOf(svc.GetSpec().GetTask()) {
+		if !imagevolume.HasData(store.NameOf(svc), m) {
+			continue
+		}
+		volume := anonymous.SourceInSlot(m, 1)
+		for _, n := range s.index().NodesWithInventory(s.Before) {
+			if s.seemsEmptied(n, volume) {
+				warnings = append(warnings, fmt.Sprintf("no new task can start with image volume %s on %s, which is unreadable, as it is "+
+					"once a named volume has got its files; mount that volume at %.200s again, or restore a backup, "+
+					"or deploy this service with -V to start empty", volume, state.NodeName(n), m.Target))
+			}
 		}
 	}
-	return emptied
+	return warnings
+}
+
+// seemsEmptied reports whether n cannot read a volume, although it can read others.
+func (s *simulation) seemsEmptied(n *api.Node, volume string) bool {
+	isReadable := func(v *skep.ReportedVolume) bool { return !v.Unreadable && !v.Defined }
+	all := s.index().Inventory(n.GetId()).GetReport().GetVolumes()
+	return s.index().Volume(n.GetId(), volume).GetUnreadable() && slices.ContainsFunc(all, isReadable)
 }

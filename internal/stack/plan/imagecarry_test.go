@@ -6,12 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
 	"skep/internal/data/claims"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/stacktest"
+	"skep/internal/state/pair"
+	"skep/store"
 )
 
 const firstImageVolume, imageCarry = "app_db.1.var.db", "app_db.1.var.db>app_own"
@@ -81,7 +85,7 @@ func TestAnEmptyNamedVolumeGetsTheFilesOfAnImageVolume(t *testing.T) {
 		if plan := f.MustPlan(imageDB(declaredVolume)); plan.GetChanged() {
 			t.Errorf("the same files plan %v", plan)
 		}
-		expectCarries(t, f, imageDB(declaredVolume), "-"+firstImageVolume)
+		expectCarries(t, f, imageDB(declaredVolume), "") // the emptied volume stays as a guard
 		expectDataLoss(t, f.MustPlan(imageDB(mountedTooDeep)), "no longer mount volume app_own there")
 	}
 }
@@ -144,6 +148,44 @@ func TestARollbackKeepsTheNamedVolumeInPlaceOfTheEmptiedOne(t *testing.T) {
 		}
 		if mounts := deployedDatabase(f).Spec.Task.GetContainer().Mounts; mounts[len(mounts)-1].Target != "/var/db" {
 			t.Errorf("%s: got the mounts %v", name, mounts)
+		}
+	}
+}
+
+func TestAPlanWarnsOfAnEmptiedImageVolume(t *testing.T) {
+	t.Parallel()
+	const warning = "no new task can start with image volume " + firstImageVolume
+	f := withDataInImageVolume(t)
+	stacktest.ExpectWarning(t, f.MustPlan(imageDB(declaredVolume)), "if this deploy fails before it updates the service")
+	f.Report("n0", &skep.ReportedVolume{Name: firstImageVolume, Unreadable: true}, &skep.ReportedVolume{Name: "app_own", Unreadable: true})
+	if plan := f.MustPlan(imageDB(mountedTooDeep)); strings.Contains(plan.String(), "unreadable,") {
+		t.Errorf("got %v from a node that can read no volume", plan)
+	}
+
+	reportEmptied(f) // the deploy has failed, and the user returns to the earlier file
+	stacktest.ExpectWarning(t, f.MustPlan(imageDB(mountedTooDeep)), warning)
+
+	correctMount(t, f)
+	reportEmptied(f)
+	removeDatabase(t, f)
+	stacktest.ExpectWarning(t, f.MustPlan(imageDB(mountedTooDeep)), warning)
+}
+
+func TestAnOldWorkerIsToldToUpgradeForACarry(t *testing.T) {
+	t.Parallel()
+	for running, want := range map[string]string{"0.13.0": "swarmctl cluster upgrade", "0.14.0": "it refuses"} {
+		f := withDataInImageVolume(t)
+		err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+			n, _ := tx.Snapshot.Nodes.Get("n0")
+			n = proto.CloneOf(pair.MachineOf(tx.Snapshot.Nodes.Get, n).Swarmd)
+			proto.Merge(n, &api.Node{Description: &api.NodeDescription{Engine: &api.EngineDescription{EngineVersion: running}}})
+			return tx.Update(n)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := prepareVolumes(t, f, imageDB(declaredVolume), errors.New("it refuses")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v", running, err)
 		}
 	}
 }

@@ -40,17 +40,20 @@ func (s *Planner) PrepareVolumes(ctx context.Context, p *Prediction) error {
 		if isExcused {
 			continue
 		}
-		kind := "anonymous"
+		kind, cause := "anonymous", err.Error()
 		if imagevolume.IsOfReplica(c.name) {
 			kind = "image"
+			if predatesImageCarries(p.Before, c.node) {
+				cause = "its swarmd is too old for that, so upgrade it with 'swarmctl cluster upgrade', and deploy again"
+			}
 		}
 		return model.Errorf(model.Precondition, "nothing was deployed, because node %s has not given volume %s the files of the "+
 			"%s volume at %.200s: %s; to deploy without them, add --accept-loss %s",
-			state.NodeName(c.node), c.request.To, kind, c.target, err.Error(), escape.Argument(c.lossName(c.service)))
+			state.NodeName(c.node), c.request.To, kind, c.target, cause, escape.Argument(c.lossName(c.service)))
 	}
 	x := claims.NewIndex(p.Before)
 	for _, n := range x.NodesWithInventory(p.Before) {
-		if obsolete := append(p.obsoleteVolumes(x, n), p.emptiedVolumes(x, n)...); len(obsolete) > 0 {
+		if obsolete := p.obsoleteVolumes(x, n); len(obsolete) > 0 {
 			_ = s.prepareOn(ctx, n, &skep.NodePrepareVolumes{Obsolete: obsolete}) // the next change of those files tries again
 		}
 	}

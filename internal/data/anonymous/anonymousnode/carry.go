@@ -44,10 +44,7 @@ func (c *Carrier) PrepareVolumes(ctx context.Context, request *skep.NodePrepareV
 		if err != nil {
 			continue // the next change of its files tries again
 		}
-		if isEmptied(found.Volume.Mountpoint) {
-			c.removeUnused(ctx, name)
-			_ = Reopen(found.Volume.Mountpoint) // an exited container may still have the volume, and a later spec may mount it again
-		} else if mayBePruned(name, found.Volume.Mountpoint, found.Volume.Labels) {
+		if mayBePruned(name, found.Volume.Mountpoint, found.Volume.Labels) {
 			c.removeUnused(ctx, name)
 		}
 	}

@@ -99,7 +99,7 @@ func TestAnImageVolumeStaysWithoutADirectory(t *testing.T) {
 	from, to := volumes(t)
 	os.WriteFile(filepath.Join(from, "rows"), nil, 0o600)
 	os.WriteFile(filepath.Join(to, "other"), nil, 0o600)
-	if err := moveLasting(from, to, "filled"); err == nil || isEmptied(from) {
+	if err := moveLasting(from, to, "filled"); err == nil || EmptiedInto(from) != "" {
 		t.Fatalf("got %v for a volume with files", err)
 	}
 	_, to = volumes(t)
@@ -108,13 +108,16 @@ func TestAnImageVolumeStaysWithoutADirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(to, "rows")); err != nil || !isEmptied(from) {
-		t.Errorf("got %v, and emptied is %v", err, isEmptied(from))
+	if _, err := os.Stat(filepath.Join(to, "rows")); err != nil || EmptiedInto(from) != "new" {
+		t.Errorf("got %v, and the files are in %q", err, EmptiedInto(from))
+	}
+	if options, err := os.ReadFile(filepath.Join(filepath.Dir(from), "opts.json")); string(options) != "{}" {
+		t.Errorf("a restarted engine would forget the volume: got %q and %v", options, err)
 	}
 	if _, other := volumes(t); moveLasting(from, other, "other") == nil {
 		t.Error("a second volume has been given the same files")
 	}
-	if err := Reopen(from); err != nil {
+	if err := os.Mkdir(from, 0o755); err != nil { // as a restore does
 		t.Fatal(err)
 	}
 	if err := moveLasting(from, to, "new"); err == nil || !strings.Contains(err.Error(), "has other files") {

@@ -15,7 +15,8 @@ import (
 
 // This file carries the files of an image volume with data. The service's spec mounts that volume until the deploy has
 // written the next one, which may never happen. So the volume stays without a directory: a task of that spec then fails
-// to start, where an empty directory would let it begin a new database.
+// to start, where an empty directory would let it begin a new database. The emptied volume is never pruned, because a
+// rollback, an earlier Compose file or a restored swarm may mount it at any later time.
 
 // carryLasting moves the directory from to the named volume, which has its directory at to.
 func (c *Carrier) carryLasting(ctx context.Context, from, to, volume string) error {
@@ -35,34 +36,42 @@ func (c *Carrier) carryLasting(ctx context.Context, from, to, volume string) err
 
 // moveLasting is like moveDirectory, but leaves from missing. The mark counts only while that is so.
 func moveLasting(from, to, volume string) error {
-	mark := filepath.Join(filepath.Dir(from), markName)
-	if isEmptied(from) {
-		carriedTo, err := os.ReadFile(mark)
-		if err == nil && string(carriedTo) != volume {
-			return fmt.Errorf("an earlier deploy has given them to volume %.200s, so mount that", carriedTo)
-		}
-		return err
+	if carriedTo := EmptiedInto(from); carriedTo == volume {
+		return nil
+	} else if carriedTo != "" {
+		return fmt.Errorf("an earlier deploy has given them to volume %.200s, so mount that", carriedTo)
 	}
 	if _, err := os.Lstat(from); err != nil {
 		return fmt.Errorf("its swarmd cannot read the engine's volumes: %w", err)
 	}
-	if err := writeMark(mark, volume); err != nil {
+	if err := keepKnown(filepath.Dir(from)); err != nil {
+		return err
+	}
+	if err := writeMark(filepath.Join(filepath.Dir(from), markName), volume); err != nil {
 		return err
 	}
 	return rename(from, to)
 }
 
-// isEmptied reports whether a carry has taken away dir, the directory of a volume.
-func isEmptied(dir string) bool {
-	_, errDir := os.Lstat(dir)
-	_, errMark := os.Lstat(filepath.Join(filepath.Dir(dir), markName))
-	return errors.Is(errDir, fs.ErrNotExist) && errMark == nil
+// keepKnown gives the volume at root a file with no options. At its start, an engine forgets a volume that has neither that
+// file nor a directory, and would then create it again, empty.
+func keepKnown(root string) error {
+	options := filepath.Join(root, "opts.json")
+	if _, err := os.Lstat(options); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	draft := filepath.Join(root, "skep-opts") // an engine does not start with a partial file
+	if err := writeMark(draft, "{}"); err != nil {
+		return err
+	}
+	return os.Rename(draft, options)
 }
 
-// Reopen creates dir, the directory of a volume, if a carry has taken it away.
-func Reopen(dir string) error {
-	if !isEmptied(dir) {
-		return nil
+// EmptiedInto returns the volume to which a carry has moved dir, the directory of an image volume, or "".
+func EmptiedInto(dir string) string {
+	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return ""
 	}
-	return os.Mkdir(dir, 0o755)
+	volume, _ := os.ReadFile(filepath.Join(filepath.Dir(dir), markName))
+	return string(volume)
 }
