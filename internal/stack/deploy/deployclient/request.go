@@ -106,9 +106,10 @@ func (r *Request) services() (services []*skep.StackService) {
 }
 
 // wireLimits says explicitly that a project's service has no limits. An empty field would keep the deployed ones.
+// The spec of a revision has its limits already, and keeps them.
 func wireLimits(s compose.Service) string {
 	text := s.Limits.String()
-	if text == "" && state.IsProject(s.Spec) {
+	if text == "" && state.IsProject(s.Spec) && !state.HasLimits(s.Spec.GetTask()) {
 		return "{}"
 	}
 	return text
