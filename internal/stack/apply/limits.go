@@ -138,6 +138,7 @@ func (r *Request) LeaveOutUnmetLimits(s *store.Snapshot) error {
 // several tasks may need them, so it gets no limits. The plan names them for a single task.
 func (r *Request) checkSpareNodes(service *skep.StackService, nodes []*api.Node) {
 	lacks := lacksOf(service, []state.Need{state.NeedSwarmd, state.NeedLimits}, nodes)
+	lacks = slices.DeleteFunc(lacks, nodeLack.isOnlyDown)
 	if len(lacks) == 0 {
 		return
 	}
@@ -190,6 +191,12 @@ func (l nodeLack) String() string {
 		return "node " + state.NodeName(l.node) + " has not answered whether it has " + string(l.need)
 	}
 	return "node " + state.NodeName(l.node) + " lacks " + string(l.need)
+}
+
+// isOnlyDown reports whether the node has a swarmd, and may meet the need once it is up again.
+func (l nodeLack) isOnlyDown() bool {
+	isDown := l.node.GetStatus().GetState() == api.NodeStatus_DOWN
+	return isDown && !l.answered && l.need != state.NeedSwarmd
 }
 
 // isHardware reports whether no upgrade would provide the need.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
@@ -172,6 +174,33 @@ func TestPlanNamesTheNodesThatALimitTakesFromASingleTask(t *testing.T) {
 	remarks := fmt.Sprint(remark.Of(d.Changes[0]))
 	if !state.HasLimits(written.Spec.Task) || !strings.Contains(remarks, "cannot move to n1") {
 		t.Errorf("got the limits %q and the remarks %s, want cpu_shares and a note about n1", state.LimitsText(written.Spec.Task), remarks)
+	}
+}
+
+func TestNodeThatIsDownKeepsNoLimitsOffAService(t *testing.T) {
+	t.Parallel()
+	f := upgradedSwarm(t)
+	for _, id := range []string{"n0", "n1"} {
+		f.EditRecord(id, func(r *pair.Record) { r.Needs.Met = state.NeedSetOf([]state.Need{state.NeedSwarmd}) })
+	}
+	err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get("n1")
+		n = proto.CloneOf(n)
+		n.Status.State = api.NodeStatus_DOWN
+		return tx.Update(n)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := stacktest.ServicePart(stacktest.ContainerService("web", "web", 2))
+	part.GetService().Limits = state.Limits{CPUShares: 512}.String()
+	part.GetService().MountFacts = &skep.MountFacts{Needs: []*skep.NodeNeeds{{NodeId: "n0"}}}
+	r := f.Request([]*skep.StackPart{part})
+	if err := r.AddLimits(t.Context(), f.Store.Read()); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.LeaveOutUnmetLimits(f.Store.Read()); err != nil || !state.HasLimits(r.Specs()[0].Task) {
+		t.Errorf("got the limits %q and %v, want cpu_shares", state.LimitsText(r.Specs()[0].Task), err)
 	}
 }
 
