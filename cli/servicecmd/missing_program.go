@@ -1,6 +1,7 @@
 package servicecmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -50,4 +51,10 @@ func (e *missingProgramError) Error() string {
 		return fmt.Sprintf("the container has no %.80s: try sh; if it has no shell at all, %s", e.program, alternatives)
 	}
 	return fmt.Sprintf("the container has no program %.80q", e.program)
+}
+
+// IsMissingProgram reports whether err says that a container lacks the first program of a command.
+func IsMissingProgram(err error) bool {
+	_, isMissing := errors.AsType[*missingProgramError](err)
+	return isMissing
 }

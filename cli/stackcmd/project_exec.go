@@ -114,6 +114,11 @@ is unknown. In the image, --env needs the program env, and --workdir needs sh.`,
 			command.Term = os.Getenv("TERM")
 		}
 		status, err := servicecmd.Exec(ctx, a, target, command)
+		if servicecmd.IsMissingProgram(err) && flags.workdir != "" {
+			err = fmt.Errorf("leave out --workdir, which needs sh: %w", err)
+		} else if servicecmd.IsMissingProgram(err) && len(variables) > 0 {
+			err = fmt.Errorf("leave out --env, which needs the program env: %w", err)
+		}
 		return servicecmd.CommandResult(ctx, a, status, err)
 	}
 	return c
