@@ -44,6 +44,7 @@ func replacePreStart(r *replacement, service string) (string, error) {
 	}
 	settings := r.section("services", service)
 	settings["pre_start"], settings["depends_on"] = reset(), after
+	r.notef("The one-shot services have copies of the settings of %s. When you change those settings, change the copies too.", service)
 	r.notef(imageVolumesNote)
 	return "a one-shot service", nil
 }
