@@ -41,6 +41,8 @@ linters:
         - (net.Listener).Close
         - (*os.File).Close
         - (*google.golang.org/grpc.ClientConn).Close
+        # It never fails.
+        - (*io.PipeReader).Close
         # A buffered writer keeps its first error until Flush.
         - (*bufio.Writer).Write
         - (*bufio.Writer).WriteByte

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"skep/cli/command"
-	"skep/cli/stackcmd"
 	"skep/examples/https"
 )
 
@@ -67,7 +66,7 @@ func TestSiteWithHTTP2GetsNoRetry(t *testing.T) {
 
 func TestProxyInitRefusesBeforeItWrites(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
-		s.write(stackcmd.ProxyOverride, "services: {traefik: {image: 'localhost:1/traefik'}}")
+		s.write("compose.override.yaml", "services: {traefik: {image: 'localhost:1/traefik'}}")
 		s.write("docker-compose.yml", "")
 		for service, want := range map[string]string{
 			"image: traefik":              "already has the proxy app_web",
@@ -76,7 +75,7 @@ func TestProxyInitRefusesBeforeItWrites(t *testing.T) {
 		} {
 			s.deploy("services: {web: {" + service + "}}")
 			r := s.ctl("proxy", "init", s.dir)
-			if _, err := os.Stat(filepath.Join(s.dir, stackcmd.ProxyFile)); err == nil || r.status != 1 || !strings.Contains(r.errs, want) {
+			if _, err := os.Stat(filepath.Join(s.dir, "compose.yaml")); err == nil || r.status != 1 || !strings.Contains(r.errs, want) {
 				s.t.Errorf("%s: got %+v, and for the file %v", service, r, err)
 			}
 		}

@@ -23,7 +23,7 @@ import (
 	"skep/model"
 )
 
-const proxyStack, ProxyFile, ProxyOverride = "proxy", "compose.yaml", "compose.override.yaml"
+const proxyStack, proxyFile, proxyOverride = "proxy", "compose.yaml", "compose.override.yaml"
 
 var (
 	acmeSetting = regexp.MustCompile(`\$\{ACME_SERVER:-[^}]*\}`)
@@ -67,9 +67,9 @@ func initProxy(a *command.App, c *cobra.Command, folder string) error {
 	if err != nil {
 		return err
 	}
-	files := []string{filepath.Join(folder, ProxyFile)}
-	if _, err := os.Stat(filepath.Join(folder, ProxyOverride)); err == nil {
-		files = append(files, filepath.Join(folder, ProxyOverride))
+	files := []string{filepath.Join(folder, proxyFile)}
+	if _, err := os.Stat(filepath.Join(folder, proxyOverride)); err == nil {
+		files = append(files, filepath.Join(folder, proxyOverride))
 	}
 	failure := newDeployer(a).deployProxy(ctx, files)
 	if failure == nil {
@@ -149,7 +149,7 @@ func checkRoomForProxy(ctx context.Context, control api.ControlClient) error {
 // writeProxy returns the paths that it has created, innermost first. The file holds $ACME_SERVER, so that a later
 // deploy without the variable keeps the authority.
 func writeProxy(folder string) (created []string, _ error) {
-	content, path := https.Proxy(), filepath.Join(folder, ProxyFile)
+	content, path := https.Proxy(), filepath.Join(folder, proxyFile)
 	if server := os.Getenv("ACME_SERVER"); plainURL.MatchString(server) {
 		content = acmeSetting.ReplaceAllLiteralString(content, "${ACME_SERVER:-"+server+"}")
 	} else if server != "" {
@@ -164,7 +164,7 @@ func writeProxy(folder string) (created []string, _ error) {
 	}
 	others, _ := fs.Glob(os.DirFS(folder), "*compose*.y*ml") // the pattern is valid
 	for _, name := range others {
-		if name != ProxyOverride {
+		if name != proxyOverride {
 			return nil, fmt.Errorf("%s exists: name another folder, or run 'swarmctl up' there if that is your proxy", filepath.Join(folder, name))
 		}
 	}

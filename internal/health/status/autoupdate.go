@@ -44,6 +44,7 @@ func UpdateFailure(s *store.Snapshot, u *skep.UnattendedUpdate) (cause string, l
 	return escape.Line(values.Message(u.Cause)), log[max(0, len(log)-maxLogLines):]
 }
 
+// ServicesOf returns the services of a stack.
 func ServicesOf(s *store.Snapshot, stack string) (services []*api.Service) {
 	for svc := range s.Services.All() {
 		if claims.StackOf(svc) == stack {

@@ -16,4 +16,4 @@ const DockerExecutorRemoved = `--executor docker has been removed. Take these st
   6. The node has a new ID, so correct any constraint on node.id. For each volume of step 1, run:
      swarmctl volume release VOLUME
      Then scale its service up, with a constraint on node.hostname if the swarm has other nodes.
-Then upgrade.`
+  7. Upgrade again`

@@ -16,7 +16,7 @@ func TestTake(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	take := func(stamps ...*skep.VolumeStamp) *skep.ReportedVolume {
-		return Take(disk, []volumerecord.Volume{{&skep.ReportedVolume{Name: "data"}, "/v/data/_data"}}, stamps).Volumes[0]
+		return Take(disk, []volumerecord.Volume{{Reported: &skep.ReportedVolume{Name: "data"}, Mountpoint: "/v/data/_data"}}, stamps).Volumes[0]
 	}
 	stamp := func(id string, generation uint64) *skep.VolumeStamp {
 		return &skep.VolumeStamp{Volume: "data", VolumeId: id, Mark: &skep.VolumeMark{Service: "db", Slot: 1, Generation: generation}}
