@@ -14,6 +14,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/backup/restic"
 	"skep/internal/data/claims"
+	"skep/internal/data/imagevolume"
 	"skep/internal/data/transfer"
 	"skep/internal/state"
 	"skep/internal/sys/escape"
@@ -188,11 +189,14 @@ func (p *planner) planDeleted() error {
 	return nil
 }
 
-// writerOf returns a service of the request's stack that writes to a volume, and its mount.
+// writerOf returns a service of the request's stack that writes to a volume, and its mount. The mount of an image volume
+// has a template in place of the slot.
 func (p *planner) writerOf(volume string) (*api.Service, *api.Mount) {
 	for svc := range p.s.Services.All() {
 		for _, m := range svc.GetSpec().GetTask().GetContainer().GetMounts() {
-			if claims.StackOf(svc) == p.request.Stack && claims.IsLocalVolume(m) && m.Source == volume && !m.Readonly {
+			_, isOfReplica := imagevolume.SlotOf(m, volume)
+			mountsIt := m.Source == volume || isOfReplica && imagevolume.HasData(store.NameOf(svc), m)
+			if claims.StackOf(svc) == p.request.Stack && claims.IsLocalVolume(m) && mountsIt && !m.Readonly {
 				return svc, m
 			}
 		}
