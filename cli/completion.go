@@ -107,7 +107,8 @@ func projectKeys(ctx context.Context, a *command.App, set *pflag.FlagSet) (keys 
 	project.Files, _ = set.GetStringArray("file")
 	project.EnvFiles, _ = set.GetStringArray("env-file")
 	project.Files = project.Files[:len(project.Files)/2] // cobra parses the flags twice
-	if files, err := compose.Load(ctx, project.Options()); err == nil {
+	// The time limit is for a swarm that does not answer. A busy machine may need longer for the files.
+	if files, err := compose.Load(context.WithoutCancel(ctx), project.Options()); err == nil {
 		for _, s := range files.Services {
 			keys = append(keys, stackcmd.ServiceKey(files.Name, s.Spec.Annotations.Name))
 		}
