@@ -85,7 +85,7 @@ func (r Remote) upload(ctx context.Context, open func(provided) (io.ReadCloser, 
 		return err
 	}
 	list, stderr := io.Pipe()
-	defer stderr.Close()
+	defer func() { _ = stderr.Close() }() // closing a pipe never fails
 	feed := func() error {
 		files, err := readProvided(list)
 		if err != nil {
