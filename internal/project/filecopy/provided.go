@@ -10,8 +10,9 @@ import (
 
 // providedFiles returns the paths of the secrets and configs, which include sent files, that an operation must not touch.
 //
-// The archive API does not mount a swarm's secrets and configs, and shows what lies under them. It does mount live files, and
-// the files of a task with host settings until that task ends. The next task gets all of them anew, whatever was uploaded.
+// The archive API does not mount a swarm's secrets and configs, so a download would get the files under those mounts.
+// The API does mount live files, and the secrets and configs of a running task with host settings. An upload to any of
+// these paths would be lost, because the next task gets fresh copies.
 func (c target) providedFiles(operation *skep.CopyOperation) []string {
 	isDownload := operation.GetDownload() != nil
 	if isDownload && hasStarted(c.task) && state.HasHostSettings(c.task.GetSpec()) {

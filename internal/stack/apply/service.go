@@ -329,10 +329,18 @@ func (d *Deployment) checkRevisions(selected map[string]bool) error {
 	s := d.store.Read()
 	for _, service := range d.Services {
 		name := service.Spec.Annotations.Name
-		expected, ok := d.Options.Revisions[name]
+		expected, wasWritten := d.Options.Revisions[name]
+		if !wasWritten || selected[name] {
+			continue
+		}
 		current, _ := s.Services.Named(name)
-		// A deploy reports a rollback, with its cause, when it waits for the service.
-		if ok && !selected[name] && !lookup.RolledBack(current) && expected != d.Revision(current) && !d.yields(name) {
+		if lookup.RolledBack(current) {
+			continue // a deploy reports a rollback, with its cause, when it waits for the service
+		}
+		if expected == d.Revision(current) {
+			continue
+		}
+		if !d.yields(name) {
 			return lookup.ErrorOf(store.KindService, name, ErrModified)
 		}
 	}
