@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/model"
 )
 
 // The key allow of x-skep is stored as plain labels of Traefik: an ipAllowList that every router of the service names first.
@@ -89,22 +90,31 @@ func SetAllowed(labels map[string]string, service string, ranges []string) {
 	}
 }
 
-// AllowedAfterRollback returns the ranges for an earlier spec: those that the present services of its stack have for it, or
-// none if its site is public now. If they serve none of its sites, the spec keeps its own, so a private site returns as such.
-func AllowedAfterRollback(earlier *api.ServiceSpec, private, public []*api.ServiceSpec) []string {
+// AllowedAfterRollback returns the ranges for an earlier spec: those that its stack last had for it, or none if all of its sites
+// are public now. Otherwise the spec keeps its own, so a private site returns as such. It returns an error if that would
+// close a public site.
+func AllowedAfterRollback(earlier *api.ServiceSpec, private, public []*api.ServiceSpec) ([]string, error) {
+	name := earlier.GetAnnotations().GetName()
 	for _, spec := range private {
-		if spec.GetAnnotations().GetName() == earlier.GetAnnotations().GetName() {
-			return Allowed(spec)
+		if spec.GetAnnotations().GetName() == name {
+			return Allowed(spec), nil
 		}
 	}
 	sharesSite := func(spec *api.ServiceSpec) bool { return ShareSite(earlier, spec) }
 	if i := slices.IndexFunc(private, sharesSite); i >= 0 { // the site has moved to another service, as in a rename
-		return Allowed(private[i])
+		return Allowed(private[i]), nil
 	}
-	if !Private(earlier) || slices.ContainsFunc(public, sharesSite) {
-		return nil
+	if !Private(earlier) || !slices.ContainsFunc(public, sharesSite) {
+		return Allowed(earlier), nil
 	}
-	return Allowed(earlier)
+	for _, st := range SitesOf(earlier) {
+		if !slices.ContainsFunc(public, st.isServedBy) {
+			return nil, model.Errorf(model.Precondition,
+				"service %s: in this revision one x-skep.allow covers a site that is public now and a site that is not, so a rollback "+
+					"would close the first or open the second; choose another revision, or deploy its files with 'swarmctl up'", name)
+		}
+	}
+	return nil, nil
 }
 
 // middlewareLabels returns the labels that list the middlewares of each router, in every spelling that is in use.

@@ -86,9 +86,22 @@ func TestRollbackKeepsWhoMayVisitASite(t *testing.T) {
 		"another site is private":  {version("s_web", "a"), version("s_admin", "b", homeNetwork), ""},
 	} {
 		present := map[bool][]*api.ServiceSpec{Private(c.now.Spec): {c.now.Spec}}
-		if got := strings.Join(AllowedAfterRollback(c.then.Spec, present[true], present[false]), " "); got != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		ranges, err := AllowedAfterRollback(c.then.Spec, present[true], present[false])
+		if got := strings.Join(ranges, " "); err != nil || got != c.want {
+			t.Errorf("%s: got %q, %v, want %q", name, got, err, c.want)
 		}
+	}
+}
+
+func TestRollbackOpensNoSiteBesideAPublicOne(t *testing.T) {
+	t.Parallel()
+	earlier := withAllow(service("s_web", "http.routers.r.rule=Host(`shop`) || Host(`admin`)"), homeNetwork).Spec
+	shop, admin := service("s_web", "http.routers.r.rule=Host(`shop`)").Spec, service("s_admin", "http.routers.r.rule=Host(`admin`)").Spec
+	if ranges, err := AllowedAfterRollback(earlier, nil, []*api.ServiceSpec{shop}); err == nil {
+		t.Errorf("with only the shop public: got %q", ranges)
+	}
+	if ranges, err := AllowedAfterRollback(earlier, nil, []*api.ServiceSpec{shop, admin}); err != nil || ranges != nil {
+		t.Errorf("with both public: got %q, %v", ranges, err)
 	}
 }
 

@@ -177,10 +177,11 @@ func SitesOf(spec *api.ServiceSpec) []Site {
 
 // ShareSite reports whether two specs have a site with the same host and path.
 func ShareSite(a, b *api.ServiceSpec) bool {
-	others := SitesOf(b)
-	return slices.ContainsFunc(SitesOf(a), func(st Site) bool {
-		return slices.ContainsFunc(others, func(other Site) bool { return st.Host == other.Host && st.Path == other.Path })
-	})
+	return slices.ContainsFunc(SitesOf(a), func(st Site) bool { return st.isServedBy(b) })
+}
+
+func (st Site) isServedBy(spec *api.ServiceSpec) bool {
+	return slices.ContainsFunc(SitesOf(spec), func(other Site) bool { return st.Host == other.Host && st.Path == other.Path })
 }
 
 // OnlyThroughTaskList reports whether visitors reach only those tasks of svc that Traefik is told of. Published ports and

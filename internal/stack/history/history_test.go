@@ -293,3 +293,22 @@ func TestRollbackKeepsTheListOfARemovedService(t *testing.T) {
 		t.Errorf("got %v", spec)
 	}
 }
+
+func TestRollbackBringsARemovedSiteBackAsPrivate(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	proxy := stacktest.ContainerService("proxy", "traefik", 1)
+	proxy.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{TargetPort: 443, PublishedPort: 443, PublishMode: api.PortConfig_HOST}}}
+	f.MustDeploy(privateWeb(), stacktest.ServicePart(proxy))
+	public := stacktest.ContainerService("web", "web:3", 1)
+	public.Annotations.Labels["traefik.http.routers.new.rule"] = "Host(`admin`)"
+	f.MustDeploy(stacktest.ServicePart(public), stacktest.ServicePart(proxy))
+	web, _ := f.Store.Read().Services.Named("web")
+	if _, err := f.Control(f.Store).RemoveService(t.Context(), &api.RemoveServiceRequest{ServiceId: web.GetId()}); err != nil {
+		t.Fatal(err)
+	}
+	isPrivate := func(service *api.Service) bool { return site.Private(service.Spec) }
+	if services := mustRestore(t, f, 1); !slices.ContainsFunc(services, isPrivate) {
+		t.Errorf("got %v", services)
+	}
+}

@@ -14,17 +14,20 @@ import (
 // keepSitesPrivate gives the services of a revision the key allow that they have now. It fails for a service that visitors
 // would reach, but that has no router for the list. The plan refuses the other ways around it.
 func (h history) keepSitesPrivate(content *skep.StackContent) error {
-	var private, public []*api.ServiceSpec
-	for _, spec := range h.latestSpecs(content) {
-		if site.Private(spec) {
-			private = append(private, spec)
-		} else {
-			public = append(public, spec)
+	// A removed service can keep a site private, but not make it public.
+	private := slices.DeleteFunc(h.latestSpecs(content), func(spec *api.ServiceSpec) bool { return !site.Private(spec) })
+	var public []*api.ServiceSpec
+	for _, svc := range lookup.ServicesOf(h.snapshot, h.stack) {
+		if !site.Private(svc.GetSpec()) {
+			public = append(public, svc.GetSpec())
 		}
 	}
 	for _, service := range content.Services {
 		annotations := service.Spec.Annotations
-		ranges := site.AllowedAfterRollback(service.Spec, private, public)
+		ranges, err := site.AllowedAfterRollback(service.Spec, private, public)
+		if err != nil {
+			return err
+		}
 		site.SetAllowed(annotations.Labels, annotations.Name, ranges)
 		if len(ranges) == 0 || site.Private(service.Spec) {
 			continue
