@@ -26,15 +26,11 @@ const trafficInterval = 500 * time.Millisecond
 func (s *Server) Working(ctx context.Context, services []string) (working []*skep.AwaitedSite, notes []string) {
 	snapshot := s.cfg.Store.Read()
 	all := observationsOf(snapshot, func(svc site.Service) bool { return slices.Contains(services, svc.Name()) })
-	var running []*observation
 	for _, o := range all {
-		recalled := o.workedUntilStopped()
-		working = append(working, recalled...)
-		if len(recalled) == 0 && len(o.Tasks) > 0 {
-			running = append(running, o)
-		}
+		working = append(working, o.workedUntilStopped()...)
 	}
-	all = running
+	recalled := slices.Clone(working)
+	all = slices.DeleteFunc(all, func(o *observation) bool { return len(o.Tasks) == 0 })
 	s.askBothWays(ctx, snapshot, all, s.memory.visits)
 	for _, o := range all {
 		s.memory.recallPaused(o)
@@ -50,6 +46,11 @@ func (s *Server) Working(ctx context.Context, services []string) (working []*ske
 			}
 			if verdict.Responded(a.SiteAnswer) {
 				found.Proxy = a.proxy.Name()
+			}
+			isSame := func(other *skep.AwaitedSite) bool { return other.Service == found.Service && other.Host == found.Host }
+			if i := slices.IndexFunc(recalled, isSame); i >= 0 { // its present answer is not its usual one
+				recalled[i].Proxy = found.Proxy
+				continue
 			}
 			// A retry must not take the answer that failed the last deploy for the usual one.
 			stillFails := o.past[st.Host].inDoubt(finding) && verdict.Judge(o.evidenceAtRest(st, finding)).Row.Fails()

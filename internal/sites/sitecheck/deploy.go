@@ -93,6 +93,7 @@ func (s *Server) sight(ctx context.Context, snapshot *store.Snapshot, o *observa
 		HasWorked:  site.Stored(snapshot)[o.GetId()].GetSites()[st.Host].GetWorked(),
 		RouteStale: s.cfg.Now().Sub(o.ChangedAt(o.proxies)).Abs() < site.ProxyLag(snapshot)-verdict.ErrorLimit,
 	}
+	v.Restoring = o.interruptedByRestore()
 	settings := state.HostSettingsOf(o.GetSpec().GetTask())
 	v.SharedNetwork = settings.SharesNetwork || settings.NetworkOf != ""
 	e := o.evidence(st)

@@ -409,8 +409,18 @@ func TestSiteThatARestoreHasStoppedWorkedBeforeADeploy(t *testing.T) {
 						}))
 				})
 				s.after(0, answering(500))
-				if working, _ := s.server.Working(s.t.Context(), []string{"web"}); (len(working) == 1) != c.works {
-					s.t.Errorf("got %v", working)
+				working, _ := s.server.Working(s.t.Context(), []string{"web"})
+				if (len(working) == 1) != c.works {
+					s.t.Fatalf("got %v", working)
+				}
+				if !c.works {
+					return
+				}
+				if working[0].Proxy != before[0].Proxy {
+					s.t.Errorf("a deploy of proxy %q would not check %v", before[0].Proxy, working[0])
+				}
+				if seen := s.server.Check(s.t.Context(), s.store.Read(), working); !seen[0].Restoring {
+					s.t.Errorf("the restore would count against a deploy: %+v", seen[0])
 				}
 			})
 		})

@@ -39,6 +39,8 @@ type Facts struct {
 	Silent, RouteStale bool
 	// Frozen is set while the task's container is paused.
 	Frozen bool
+	// Restoring is set while a restore interrupts the site.
+	Restoring bool
 	// Unconverged is set while the site's deploy waits for a service.
 	Unconverged bool
 	// Pending names a starting service that a good answer may need, and AtWork one that is at work on its data.
@@ -148,6 +150,8 @@ func (f Facts) pause() string {
 		return "a node or the proxy is slow to respond"
 	case f.Frozen:
 		return "its container is paused"
+	case f.Restoring:
+		return "a restore of its data has yet to end"
 	case f.Unconverged:
 		return "a service has not converged"
 	case f.AtWork != "":

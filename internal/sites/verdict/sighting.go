@@ -18,6 +18,8 @@ type Sighting struct {
 	TaskErrs bool
 	// RouteStale is set while an unusually slow proxy has yet to notice a change.
 	RouteStale bool
+	// Restoring is set while a restore interrupts the site's service, or one that it depends on.
+	Restoring bool
 	// CertificateOrdered is set while the proxy lacks a certificate that it orders for the site.
 	CertificateOrdered bool
 	// HasWorked is set if the site has worked at any time.

@@ -26,6 +26,7 @@ func TestLimits(t *testing.T) {
 		"500 during a migration":      {facts: verdict.Facts{Held: true, Row: verdict.ServerError, Migrating: true}, want: start},
 		"503":                         {facts: verdict.Facts{Row: verdict.NewMaintenance, AtWork: "db"}, want: time.Minute},
 		"500 during work":             {facts: verdict.Facts{Row: verdict.ServerError, AtWork: "db"}, want: paused, reason: "db is at work on its data"},
+		"500 during a restore":        {facts: verdict.Facts{Row: verdict.ServerError, Restoring: true}, want: paused, reason: "a restore of its data has yet to end"},
 		"500 before its dependency":   {facts: verdict.Facts{Row: verdict.ServerError, Pending: "db"}, want: paused, reason: "db is not ready yet"},
 		"work that holds nothing up":  {facts: verdict.Facts{Held: true, Starting: true, AtWork: "db"}, want: paused},
 		"a written limit and work":    {facts: verdict.Facts{Held: true, Row: verdict.ServerError, StartLimit: written, AtWork: "db"}, want: written.Length},

@@ -23,6 +23,7 @@ func (r *Run) follow(c *siteCheck, seen verdict.Sighting) verdict.Deadline {
 	facts := r.factsOf(c)
 	facts.Silent = c.stale
 	facts.RouteStale = seen.RouteStale
+	facts.Restoring = seen.Restoring
 	deadline := c.timer.Advance(r.now, verdict.LimitsOf(facts))
 	if facts.BlamesOwnCode() {
 		deadline.At = verdict.Earliest(deadline.At, c.taskErrors.Deadline(verdict.OwnErrorLimit))
