@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestEachRuleIsInTheManual(t *testing.T) {
+func TestEachRuleIsDocumented(t *testing.T) {
 	t.Parallel()
 	folder := Folder{Node: "a", Path: "/srv/data"}
 	cases := map[string]struct {
@@ -26,7 +26,7 @@ func TestEachRuleIsInTheManual(t *testing.T) {
 		"Not sendable":       {Place{Volume: "covered"}, Local{Unsendable: true}, Unsendable},
 		"Files":              {Place{Remote: true}, Local{HasFiles: true}, SentFiles},
 	}
-	page, err := os.ReadFile("../../../docs/reference/compose.md")
+	page, err := os.ReadFile("../../project/RULES.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestEachRuleIsInTheManual(t *testing.T) {
 		}
 		var found bool
 		if _, rest, found = strings.Cut(rest, "\n| "+r.name+" |"); !found {
-			t.Fatalf("the manual lacks the row %q, or has it in another place", r.name)
+			t.Fatalf("RULES.md lacks the row %q, or has it in another place", r.name)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package mounts decides what the relative paths of a Compose project become, and why a service is pinned to a node.
 //
 // A [Record] says what the swarm has for each path. [Record.Locate] looks the paths up by their whole names, and
-// [Decide] chooses from one table, which docs/reference/compose.md prints. Both are pure. swarmctl runs them, because
+// [Decide] chooses from one table, which internal/project/RULES.md prints. Both are pure. swarmctl runs them, because
 // only it can examine the files.
 //
 // The leader stores what a spec does not say: the name of each folder and volume, and the reason for a pin. It does so
