@@ -30,6 +30,7 @@ const (
 	hideTimeout   = time.Minute
 	pollInterval  = 200 * time.Millisecond
 	taskIDLabel   = "com.docker.swarm.task.id"
+	nodeIDLabel   = "com.docker.swarm.node.id"
 )
 
 // Stop returns once the containers have stopped, and are hidden from the engine's agent. It leaves an engine alone that is not a worker.
@@ -43,8 +44,16 @@ func Stop(ctx context.Context, docker *client.Client, log *slog.Logger) error {
 func BeforeLeave(ctx context.Context, docker *client.Client, nodeID string, log *slog.Logger) error {
 	s := stopper{docker: docker, announce: announce, log: log, seen: map[string]bool{}}
 	engine, err := s.describe(ctx)
-	if err != nil || !isWorker(engine) || engine.Swarm.NodeID != nodeID {
+	if err != nil {
 		return err
+	}
+	hasNoAgent := engine.Swarm.LocalNodeState != swarm.LocalNodeStateInactive && engine.Swarm.NodeID == ""
+	if hasNoAgent && nodeID != "" { // as after a leave that has timed out
+		s.abandonedBy = nodeID
+		return s.stopTwice(ctx)
+	}
+	if !isWorker(engine) || engine.Swarm.NodeID != nodeID {
+		return nil
 	}
 	if s.announce(ctx, engine) == nil {
 		s.awaitOrders(ctx)
@@ -64,6 +73,8 @@ type stopper struct {
 	log      *slog.Logger
 	// seen holds the IDs of the containers that have been dealt with.
 	seen map[string]bool
+	// abandonedBy is set if the engine's agent has exited, and so carries out no order. Only that node's tasks are stopped.
+	abandonedBy string
 }
 
 func (s *stopper) describe(ctx context.Context) (system.Info, error) {
@@ -133,7 +144,8 @@ func (s *stopper) runningTasks(ctx context.Context) ([]runningTask, error) {
 	}
 	var tasks []runningTask
 	for _, c := range containers.Items {
-		if localengine.IsTask(c.Labels, c.Names...) {
+		isOfOtherNode := s.abandonedBy != "" && c.Labels[nodeIDLabel] != s.abandonedBy
+		if localengine.IsTask(c.Labels, c.Names...) && !isOfOtherNode {
 			tasks = append(tasks, runningTask{c, records[c.Labels[taskIDLabel]]})
 		}
 	}
@@ -193,7 +205,7 @@ func graceOf(task agent.Record) time.Duration {
 func (s *stopper) stop(ctx context.Context, t runningTask) error {
 	grace := graceOf(t.record)
 	s.log.InfoContext(ctx, "stopping a task", slog.String("container", t.Names[0]), slog.Duration("grace", grace))
-	if !t.wanted() {
+	if !t.wanted() && s.abandonedBy == "" {
 		return s.await(ctx, t.ID, grace)
 	}
 	_, err := s.docker.ContainerStop(ctx, t.ID, client.ContainerStopOptions{Timeout: new(int(math.Ceil(grace.Seconds())))})

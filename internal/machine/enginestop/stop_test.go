@@ -80,6 +80,18 @@ func newEngine(t *testing.T, role swarm.Info) *fakeEngine {
 	return e
 }
 
+func (e *fakeEngine) connect(t *testing.T) *client.Client {
+	t.Helper()
+	server := httptest.NewServer(e)
+	t.Cleanup(server.Close)
+	docker, err := client.New(client.WithHost("tcp://"+server.Listener.Addr().String()), client.WithAPIVersion("1.44"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = docker.Close() })
+	return docker
+}
+
 // orderStops records that the engine has been told to stop every task.
 func (e *fakeEngine) orderStops() error {
 	records, err := e.db.Load()
@@ -107,14 +119,7 @@ func TestStop(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			engine := newEngine(t, c.role)
 			engine.asked.Add(len(c.want))
-			server := httptest.NewServer(engine)
-			defer server.Close()
-			docker, err := client.New(client.WithHost("tcp://"+server.Listener.Addr().String()), client.WithAPIVersion("1.44"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = docker.Close() }()
-			s := stopper{docker: docker, log: slog.New(slog.DiscardHandler), seen: map[string]bool{}}
+			s := stopper{docker: engine.connect(t), log: slog.New(slog.DiscardHandler), seen: map[string]bool{}}
 			s.announce = func(context.Context, system.Info) error {
 				if c.leader != nil {
 					return c.leader
@@ -128,5 +133,25 @@ func TestStop(t *testing.T) {
 				t.Errorf("the engine got %q, want %q", engine.requests, c.want)
 			}
 		})
+	}
+}
+
+func TestBeforeLeaveStopsTheTasksThatAnExitedAgentHasLeft(t *testing.T) {
+	engine := newEngine(t, swarm.Info{LocalNodeState: swarm.LocalNodeStateActive})
+	for _, c := range engine.containers {
+		if c.ID == "db" || c.ID == "replaced" {
+			c.Labels[nodeIDLabel] = "e1"
+		}
+	}
+	want := []string{"db/stop?t=60", "replaced/stop?t=3600"}
+	engine.asked.Add(len(want))
+	docker := engine.connect(t)
+	for _, nodeID := range []string{"", "another", "e1"} {
+		if err := BeforeLeave(t.Context(), docker, nodeID, slog.New(slog.DiscardHandler)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if slices.Sort(engine.requests); !slices.Equal(engine.requests, want) {
+		t.Errorf("the engine got %q, want %q", engine.requests, want)
 	}
 }

@@ -103,7 +103,10 @@ type Link struct {
 	logged           string
 	images           imageProblems
 	localAddrProblem string
-	readdressedFor   string  // see readdress
+	leavingFor       string // the reason of the latest readdress that has asked the engine to leave
+	readdressedFor   string // the same, once the engine has left
+	resetPauses      backoff.Backoff
+	nextReset        time.Time
 	reported         *string // nil until the leader has accepted a report
 }
 
@@ -172,7 +175,13 @@ func (l *Link) check(ctx context.Context) bool {
 			l.Log.WarnContext(ctx, "failed to change the addresses of the Docker Engine; retrying", slog.Any("error", err))
 		}
 	}
+	if unfinished, found := errors.AsType[unfinishedError](err); found {
+		if err := l.reset(untimed, unfinished); err != nil {
+			l.Log.WarnContext(ctx, "failed to take the Docker Engine out of the swarm; retrying", slog.Any("error", err))
+		}
+	}
 	if problem == "" || portTaken {
+		l.resetPauses.Reset()
 		l.Repair.whilePaired(untimed)
 	}
 	return problem == ""
@@ -191,6 +200,9 @@ func (l *Link) sync(ctx context.Context, conn *grpc.ClientConn, managerAddr stri
 		return err
 	}
 	l.plugins.update(ctx, l.Log, m.authorization)
+	if err := l.checkJoin(ctx, m, managerAddr); err != nil {
+		return err
+	}
 	if m.NodeID == "" {
 		return fmt.Errorf("the Docker Engine is still joining a swarm: check that it can reach the manager at %s", cmp.Or(m.stored.RemoteAddr, managerAddr))
 	}

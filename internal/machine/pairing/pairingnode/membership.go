@@ -2,6 +2,7 @@ package pairingnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
+	"skep/ca"
 	"skep/internal/engine/localengine"
 	"skep/internal/state/pair"
 )
@@ -25,6 +27,7 @@ type Membership struct {
 	NodeID string
 
 	active    bool
+	failed    bool
 	challenge string
 	dataDir   string
 	// addr is the advertised address. Either address is empty if it is unknown.
@@ -49,7 +52,24 @@ func (m Membership) certificates() certificates {
 	return certificates{dataDir: m.dataDir, nodeID: m.NodeID}
 }
 
-// QueryMembership queries the engine. It fails unless the engine is a worker or in no swarm.
+// certifiedNode returns the node whose certificate the engine has, or "". Unlike NodeID, it outlasts the engine's agent.
+func (m Membership) certifiedNode() string {
+	chain, err := os.ReadFile(filepath.Join(m.certificates().used(), certificateFile))
+	if err != nil {
+		return ""
+	}
+	leaf, err := ca.Leaf(chain)
+	if err != nil {
+		return ""
+	}
+	return leaf.Subject.CommonName
+}
+
+func (m Membership) hasCertificateOf(nodeID string) bool {
+	return nodeID != "" && m.certifiedNode() == nodeID
+}
+
+// QueryMembership queries the engine. It fails unless the engine is a worker whose agent runs, or in no swarm.
 func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, error) {
 	all, err := e.Info(ctx)
 	if err != nil {
@@ -59,8 +79,6 @@ func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, er
 	switch {
 	case info.ControlAvailable || info.LocalNodeState == swarm.LocalNodeStateLocked:
 		return Membership{}, fmt.Errorf("the Docker Engine at %s is a manager of another swarm: take it out of that swarm with 'docker swarm leave', omit --engine, or use --takeover to keep that swarm", e.Socket())
-	case info.LocalNodeState == swarm.LocalNodeStateError:
-		return Membership{}, fmt.Errorf("the Docker Engine at %s has a failed swarm membership: reset it with 'docker swarm leave': %s", e.Socket(), info.Error)
 	case isStopping(all):
 		return Membership{}, fmt.Errorf("the Docker Engine at %s is shutting down or leaving its swarm: if this lasts, restart it", e.Socket())
 	case all.LiveRestoreEnabled:
@@ -71,6 +89,7 @@ func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, er
 		NodeID:  info.NodeID,
 		dataDir: all.DockerRootDir,
 		active:  info.LocalNodeState == swarm.LocalNodeStateActive,
+		failed:  info.LocalNodeState == swarm.LocalNodeStateError,
 
 		authorization: all.Plugins.Authorization,
 		registries:    all.RegistryConfig,
@@ -86,7 +105,19 @@ func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, er
 		}
 	}
 	slices.Sort(m.managers)
-	return m, nil
+	// An agent that runs has a node ID, or else the address of the manager that it asks for one.
+	agentHasExited := m.Joined && info.NodeID == "" && len(info.RemoteManagers) == 0
+	if !agentHasExited && !m.failed {
+		return m, nil
+	}
+	reason := fmt.Sprintf("the Docker Engine at %s has not finished leaving its swarm: if this lasts, restart it", e.Socket())
+	if m.failed {
+		reason = fmt.Sprintf("the Docker Engine at %s has a failed swarm membership: if this lasts, reset it with 'docker swarm leave': %s", e.Socket(), info.Error)
+	}
+	if agentHasExited {
+		return Membership{}, unfinishedError{reason: reason, membership: m}
+	}
+	return Membership{}, errors.New(reason)
 }
 
 // membershipFile exists from an engine's join to the end of its leave.

@@ -59,12 +59,8 @@ func (l *Link) readdress(ctx context.Context, mismatch addressMismatchError) err
 			return fmt.Errorf("stop its tasks: %w", err)
 		}
 	}
-	if err := l.leaveWithout(ctx, users.standalone); err != nil {
-		return err
-	}
-	l.readdressedFor = mismatch.reason
-	l.Repair.attempt(ctx)
-	return nil
+	l.leavingFor = mismatch.reason
+	return l.leaveWithout(ctx, users.standalone)
 }
 
 // swarmUsers are the running containers that would be harmed if the engine left its swarm. That stops a task, and takes
@@ -141,5 +137,10 @@ func (l *Link) leaveWithout(ctx context.Context, containers []container.Summary)
 	for _, c := range containers {
 		_, _ = docker.ContainerStart(ctx, c.ID, client.ContainerStartOptions{})
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	l.readdressedFor = l.leavingFor
+	l.Repair.attempt(ctx)
+	return nil
 }

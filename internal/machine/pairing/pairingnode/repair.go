@@ -48,6 +48,10 @@ type PendingRepair struct {
 // It returns what the operator has to do for them.
 func (r *Repair) Leave(ctx context.Context, nodeID string) (advice []string, _ error) {
 	m, err := QueryMembership(ctx, r.Engine)
+	if unfinished, found := errors.AsType[unfinishedError](err); found && unfinished.membership.hasCertificateOf(nodeID) {
+		m, err = unfinished.membership, nil
+		m.NodeID = nodeID
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +79,12 @@ func (r *Repair) recordAndLeave(ctx context.Context) error {
 	return err
 }
 
+// awaitsLeave reports whether swarmd has asked the engine to leave, and has not seen it out of the swarm since.
+func (r *Repair) awaitsLeave(ctx context.Context) bool {
+	pending := r.load(ctx)
+	return !pending.Began.IsZero() && pending.Failures == 0
+}
+
 // Resume finishes a repair that was interrupted. It needs no manager.
 func (r *Repair) Resume(ctx context.Context) {
 	if r.load(ctx).Began.IsZero() {
@@ -87,8 +97,7 @@ func (r *Repair) Resume(ctx context.Context) {
 
 // beforeJoin makes the first attempt if the engine has left. It is the only one that can restore the DNS names.
 func (r *Repair) beforeJoin(ctx context.Context, m Membership) (advice []string) {
-	pending := r.load(ctx)
-	if m.Joined || pending.Began.IsZero() || pending.Failures > 0 {
+	if m.Joined || !r.awaitsLeave(ctx) {
 		return nil
 	}
 	// An engine reports that it has left before it disconnects the containers. It refuses a second leave only after that.
