@@ -19,6 +19,8 @@ type Waiter struct {
 	Name, Kind, Goal string
 	// GoesBack is set if the change returns to an earlier version.
 	GoesBack bool
+	// BehindGate is set while the gate of a deploy keeps visitors from the running task. It may change between steps.
+	BehindGate bool
 	// UsableAfter, if set, is the part of the stable period for which other services have to wait.
 	UsableAfter *time.Duration
 	// ProvenAfter is how long tasks must have run to need no stable period.
@@ -138,6 +140,8 @@ func (w *Waiter) oldVersion(c *skep.ServiceConvergence) string {
 	switch {
 	case w.job:
 		return ""
+	case c.Running > c.UpToDate && w.BehindGate:
+		return subject + "still runs, but visitors wait for a version that works"
 	case c.Running > c.UpToDate && w.serves:
 		return subject + "keeps serving"
 	case c.Running > c.UpToDate:

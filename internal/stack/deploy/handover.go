@@ -13,6 +13,8 @@ type Handover struct {
 	Routes []state.RouteCheck
 	// Complete is set if no visitor reaches an old task any more. That may still run.
 	Complete bool
+	// BehindGate is set while the gate of a deploy keeps visitors from a running task.
+	BehindGate bool
 }
 
 func (r *Run) warnOfOverdueProxies(s *service) {

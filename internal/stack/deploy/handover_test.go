@@ -66,3 +66,17 @@ func TestOverdueProxyIsReportedOnce(t *testing.T) {
 		r.check(len(w) == 1 && strings.HasPrefix(w[0], "edge did not use the new route of service web"), "got the warnings %q", w)
 	})
 }
+
+func TestTaskBehindTheGateIsNotSaidToServe(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t, member{name: "web", status: &skep.ServiceConvergence{State: progressing, Desired: 1, Running: 1}})
+	r.files.Services[0].Spec.Annotations.Labels["traefik.http.routers.web.rule"] = "Host(`shop.example`)"
+	r.makeUndo()
+	r.record.Rollback = true
+	for behindGate, want := range map[bool]string{false: "keeps serving", true: "still runs, but visitors wait for a version that works"} {
+		r.handover.BehindGate = behindGate
+		r.step()
+		text := r.run.Report().Services[0].Text
+		r.check(text == "0/1 updated; the version that is being rolled back "+want, "got %q", text)
+	}
+}

@@ -67,6 +67,7 @@ func (r *Run) observeService(s *service, o Observation) {
 		}
 	}
 	s.status = o.Statuses[s.Id]
+	s.waiter.BehindGate = o.Handovers[s.Id].BehindGate
 	s.progress, s.failure = s.waiter.Step(r.now, s.status)
 	if r.awaitsOnlySiteCheck(s) {
 		s.progress.Reached = true

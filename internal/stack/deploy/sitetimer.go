@@ -137,14 +137,17 @@ func (r *Run) mayMigrateBehind(st *skep.AwaitedSite) bool {
 	return r.any(func(s *service) bool { return s.MayMigrate && r.siteMayNeed(st, s) })
 }
 
-// onlyOwnCodeChanged reports whether an undo is at hand for new code of the owner that serves a site. After the restart of
+// onlyOwnCodeChanged reports whether new code of the owner serves a site, and can still be reverted. After the restart of
 // anything that the site may need, such as a database, a good version can fail for a while too.
 func (r *Run) onlyOwnCodeChanged(st *skep.AwaitedSite) bool {
 	own := r.byName[st.Service]
-	if own == nil || !own.hasNewOwnCode() || !r.undoable() {
+	if own == nil || !own.hasNewOwnCode() {
 		return false
 	}
-	return !r.any(func(s *service) bool { return s != own && s.runsNewVersion() && r.siteMayNeed(st, s) })
+	if !r.undoable() && !own.spared() {
+		return false
+	}
+	return !r.any(func(s *service) bool { return s != own && (s.runsNewVersion() || s.spared()) && r.siteMayNeed(st, s) })
 }
 
 func (s *service) hasNewOwnCode() bool { return s.OwnCode && s.Changed }

@@ -93,3 +93,30 @@ func TestMonitorPeriodCountsTowardsTheLimitOfOwnCode(t *testing.T) {
 	r.expect(skep.StackDeploy_UNDOING, skep.StackDeploy_FAILED)
 	r.check(passed == verdict.OwnErrorLimit, "it is undone after %s", passed)
 }
+
+func TestUndoGivesSparedOwnCodeTheLimitOfTheDeploy(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		ownCode, dbChanged bool
+		spared             []string
+		revertedAfter      time.Duration
+	}{
+		"own code":                    {true, false, []string{"web"}, verdict.OwnErrorLimit},
+		"a third-party image":         {false, false, []string{"web"}, verdict.ErrorLimit},
+		"its database is reverted":    {true, true, []string{"web"}, verdict.ErrorLimit},
+		"its database is spared also": {true, true, []string{"web", "db"}, verdict.ErrorLimit},
+	} {
+		r := newTrial(t, member{name: "db", state: converged, unchanged: !c.dbChanged}, member{name: "web", state: converged, after: "db"})
+		r.setTimeout(time.Hour)
+		r.makeUndo(c.spared...)
+		ServiceOf(r.record, "web").OwnCode = c.ownCode
+		ExpectSites(r.record, []*skep.AwaitedSite{{Service: "web"}}, nil)
+		r.sight = func() verdict.Sighting {
+			return verdict.Sighting{Row: verdict.ServerError, TaskErrs: true, Site: &skep.CheckedSite{}}
+		}
+		r.runFor(c.revertedAfter - tick)
+		r.check(ServiceOf(r.record, "web").Spared, "%s: it is reverted early", name)
+		r.runFor(tick)
+		r.check(!ServiceOf(r.record, "web").Spared, "%s: it is still spared", name)
+	}
+}

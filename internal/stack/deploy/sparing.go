@@ -28,6 +28,9 @@ type Written struct {
 	LastReady *api.TaskSpec
 	// HasStarted is set if a task has started with the present image, and Late if one has missed its limit.
 	HasStarted, Late bool
+	// FailsAtGate is set if its visitors wait because its new task gives no good answer. The deploy may not have checked
+	// the site yet, as while another service converges.
+	FailsAtGate bool
 	// HasDataToItself is set if it writes to data that no other service mounts.
 	HasDataToItself bool
 	// ThirdParty is set if its present image is a third-party one, and it is not the proxy. The pulled images of a deploy
@@ -85,6 +88,16 @@ func Spare(undo, failed *skep.StackDeploy, files Files, written map[string]Writt
 		p.apply(row)
 	}
 	p.noteUnsavedWriters(written)
+	p.noteSparedOwnCode()
+}
+
+// noteSparedOwnCode lets the undo of a cancellation finish the verdict on the owner's code with the limits of the deploy.
+func (p *sparing) noteSparedOwnCode() {
+	for _, u := range p.upgrades {
+		if p.undo.UndoesCancellation && u.record.GetSpared() {
+			u.record.OwnCode = ServiceOf(p.failed, u.name).GetOwnCode()
+		}
+	}
 }
 
 // apply judges every service before it marks any, so that a row sees only the results of earlier rows.
@@ -304,7 +317,7 @@ func (p *sparing) cancelledWhileItsSiteFailed(u *upgrade) bool {
 	}
 	newlyFails := func(st *skep.AwaitedSite) bool {
 		_, fails := p.failed.FailingSites[siteKey(st)]
-		return fails && st.Service == u.name && historyOf(st) == workedAtStart
+		return (fails || u.FailsAtGate) && st.Service == u.name && historyOf(st) == workedAtStart
 	}
 	return slices.ContainsFunc(p.failed.Sites, newlyFails) && !p.revertsSomethingBehind(u, []*upgrade{u})
 }

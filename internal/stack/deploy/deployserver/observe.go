@@ -9,6 +9,7 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/sites/readiness"
 	"skep/internal/sites/site"
+	"skep/internal/sites/sitegate"
 	"skep/internal/stack/deploy"
 	"skep/internal/state"
 	"skep/store"
@@ -56,5 +57,6 @@ func handoverOf(s *store.Snapshot, v *api.Service, now time.Time) (h deploy.Hand
 	}
 	served := site.Service{Service: v, Tasks: site.RunningTasks(s, v)}
 	h.Complete = !served.OldTaskMayAnswer(s) && !served.HandsOver() && !served.MayStillWait(s, now)
+	h.BehindGate = sitegate.HidesTask(s, v, now)
 	return h
 }
