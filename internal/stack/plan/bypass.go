@@ -12,6 +12,9 @@ import (
 // bypassWarnings warns of each port of svc that the proxy routes to and that is also published directly, unless the same
 // was true of old. Either service may be nil.
 func bypassWarnings(s *store.Snapshot, old, svc *api.Service) (warnings []string) {
+	if site.Private(svc.GetSpec()) { // site.LeakOf reports its ports
+		return nil
+	}
 	known := publishedSitePorts(s, old)
 	for _, port := range publishedSitePorts(s, svc) {
 		if !slices.Contains(known, port) {

@@ -92,13 +92,24 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service, on
 	for _, f := range c.Fields {
 		f.Restarts = s.restartsFor(specdiff.SectionOf(f.Path), old, written, replaced)
 	}
-	if now, _ := after.Services.Get(service.Id); written != nil && !s.Truncated {
+	if now, _ := after.Services.Get(service.Id); written != nil && !s.Truncated && !awaitsTransfer(after, now) {
 		if model.UpdatePaused(now) {
 			remark.AddWarnings(c, remark.FailingUpdate, "the update would pause, "+failureCause(now.GetUpdateStatus()))
 		} else if now.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED {
 			remark.AddWarnings(c, remark.FailingUpdate, "the update would be rolled back, "+failureCause(now.GetUpdateStatus()))
 		}
 	}
+}
+
+// awaitsTransfer reports whether a task of svc waits for a running restore or move. Those never end in a simulation, so it
+// cannot tell how the update ends.
+func awaitsTransfer(s *store.Snapshot, svc *api.Service) bool {
+	for t := range s.TasksOf(svc.GetId()) {
+		if t.NodeId == "" && claims.InTransfer(s, t) && claims.NewIndex(s).AwaitedChange(s, t) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func lowerToNotes(c *skep.StackChange) {

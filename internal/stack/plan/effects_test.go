@@ -1,12 +1,15 @@
 package plan_test
 
 import (
+	"strings"
 	"testing"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/stacktest"
 	"skep/internal/state"
+	"skep/store"
+	"skep/store/collection"
 )
 
 func expectEffects(t *testing.T, plan *skep.StackPlan, replaced int) {
@@ -61,4 +64,29 @@ func TestPlanSaysWhenThePullCountsAsDowntime(t *testing.T) {
 	plan = f.MustPlan(stacktest.ServicePart(on("api", "n1")), stacktest.ServicePart(on("web", "n0")))
 	stacktest.ExpectWarning(t, plan, "the old task stops before the new image is pulled")
 	expectEffects(t, plan, 1)
+}
+
+func TestPlanPredictsNoFailureForAWaitThatARestoreEnds(t *testing.T) {
+	t.Parallel()
+	for _, action := range []api.UpdateConfig_FailureAction{api.UpdateConfig_PAUSE, api.UpdateConfig_ROLLBACK} {
+		f := stacktest.New(t, 1)
+		db := func(image string) *skep.StackPart {
+			spec := stacktest.ContainerService("db", image, 1)
+			spec.Update = &api.UpdateConfig{FailureAction: action}
+			spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
+			return stacktest.ServicePart(spec)
+		}
+		f.MustApply(db("db:1"))
+		node := &skep.MoveEndpoint{Hostname: "n0"}
+		restore := &skep.VolumeRestore{
+			Id: "r", Phase: skep.VolumeRestore_STOPPING, Services: []string{"db"}, Data: []*skep.NodeData{{Name: "data"}}, From: node, To: node,
+		}
+		if err := f.Store.Update(t.Context(), func(tx *store.Tx) error { return collection.VolumeRestores().Put(tx, restore) }); err != nil {
+			t.Fatal(err)
+		}
+		plan := f.MustPlan(db("db:2")).String()
+		if strings.Contains(plan, "the update would") || !strings.Contains(plan, "is being restored on node n0") {
+			t.Errorf("with the failure action %v: got %s", action, plan)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
+	"skep/internal/sites/site"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/remark"
@@ -86,6 +87,8 @@ type Prediction struct {
 	newFolders []*skep.VolumeClaim
 	// carries contains the carries that PrepareVolumes performs.
 	carries []carry
+	// refusedLeaks contains the leaks of private sites that are problems of the plan, by the name of the site's service.
+	refusedLeaks map[string]*site.Leak
 	// prunesLast is set if services are removed after all others have been deployed.
 	prunesLast bool
 	// unplaced counts the tasks that have no node before the final pruning, and crowded names their services.

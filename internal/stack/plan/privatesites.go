@@ -26,6 +26,7 @@ func checkPrivateSites(caller *rights.Caller, r *apply.Request, p *Prediction) {
 	}
 	sees := site.Viewer(func(o store.Object) bool { return caller.Sees(rights.SubjectOf(o)) })
 	refused := map[string]string{}
+	p.refusedLeaks = map[string]*site.Leak{}
 	for svc := range p.After.Services.All() {
 		if !site.Private(svc.GetSpec()) {
 			continue
@@ -35,6 +36,9 @@ func checkPrivateSites(caller *rights.Caller, r *apply.Request, p *Prediction) {
 		comesFromFiles := p.services[name] != nil && !r.Options.Rollback && !r.Options.Unattended
 		leak := site.LeakOf(p.After, svc)
 		isNewLeak := leak != nil && site.Private(old.GetSpec()) && site.LeakOf(p.Before, old) == nil
+		if leak != nil && (comesFromFiles || isNewLeak) {
+			p.noteRefusedLeak(leak)
+		}
 		switch {
 		case leak == nil && comesFromFiles:
 			refused[name] = site.WhyNotServedPrivately(p.After, svc)
@@ -51,6 +55,21 @@ func checkPrivateSites(caller *rights.Caller, r *apply.Request, p *Prediction) {
 			p.Plan.Problems = append(p.Plan.Problems, &skep.StackProblem{Kind: store.KindService.String(), Name: name, Message: refused[name]})
 		}
 	}
+}
+
+// noteRefusedLeak keeps the warnings of the plan from repeating a leak.
+func (p *Prediction) noteRefusedLeak(leak *site.Leak) {
+	name := store.NameOf(leak.Service)
+	p.refusedLeaks[name] = leak
+	if c := serviceChanges(p.Plan.Changes)[name]; c != nil && usesMesh(leak.Through) {
+		remark.Remove(c, remark.HiddenAddress)
+	}
+}
+
+// refusesFor reports whether a mistake is already among the problems of the plan.
+func (p *Prediction) refusesFor(m site.Mistake) bool {
+	leak := p.refusedLeaks[store.NameOf(m.Service)]
+	return leak != nil && leak.Topic == m.Topic
 }
 
 // checkTunnels refuses a tunnel that is a default entry point. Skep cannot keep the routers of other providers off it.

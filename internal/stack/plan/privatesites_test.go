@@ -217,3 +217,26 @@ func TestAliasThatALabelUsesIsALoss(t *testing.T) {
 	expectLoss(t, planAs(t, f, skep.Rights_ADMIN, login()), "app_authelia:authelia", "which the service blog_web uses; write app_authelia there")
 	expectLoss(t, planAs(t, f, skep.Rights_DEPLOY, login()), "app_authelia:authelia", "a service of another stack")
 }
+
+func TestRefusedLeakIsNoWarningToo(t *testing.T) {
+	t.Parallel()
+	expectOnce := func(plan *skep.StackPlan, cause string) {
+		t.Helper()
+		stacktest.ExpectRefusal(t, plan, cause)
+		for _, c := range plan.Changes {
+			repeats := func(w string) bool { return strings.Contains(w, cause) || strings.Contains(w, "bypass the proxy") }
+			if slices.ContainsFunc(c.Warnings, repeats) {
+				t.Errorf("got the warnings %q", c.Warnings)
+			}
+		}
+	}
+	expectOnce(besideProxy(t, api.PortConfig_INGRESS).MustPlan(stacktest.ServicePart(adminSite("app_web", lan))), "routing mesh")
+
+	f := besideProxy(t, api.PortConfig_HOST)
+	f.MustApply(stacktest.ServicePart(adminSite("app_web", lan)))
+	for _, port := range []uint32{80, 8080} {
+		published := withPort(adminSite("app_web", lan), port, api.PortConfig_HOST)
+		expectOnce(f.MustPlan(stacktest.ServicePart(published)), "publishes its port")
+		expectOnce(planRollback(t, f, published), "publishes its port")
+	}
+}

@@ -24,7 +24,7 @@ func warnOfRouting(ctx context.Context, r *apply.Request, p *Prediction) {
 	}
 	warnOfDroppedHosts(p)
 	sees := func(o store.Object) bool { return rights.From(ctx).Sees(rights.SubjectOf(o)) }
-	added := addedMistakes(r, p, sees)
+	added := slices.DeleteFunc(addedMistakes(r, p, sees), p.refusesFor)
 	changes, finder := serviceChanges(p.Plan.Changes), redact.NewFinder(p.After)
 	ownTopics := map[string]bool{}
 	for _, m := range added {
