@@ -90,11 +90,14 @@ func (d *document) validateTopLevel() {
 	top.root = mapping{}
 	others := []string{"version", "name", "include", "jobs", "models"}
 	for name := range d.root {
-		if sectionType(name) == nil && !slices.Contains(others, name) {
+		isKnown := sectionType(name) != nil || slices.Contains(others, name) || strings.HasPrefix(name, "x-")
+		if !isKnown {
 			top.root[name] = nil
 		}
 	}
-	top.validate()
+	if len(top.root) > 0 { // a valid project is spared the time to compile the schema
+		top.validate()
+	}
 }
 
 // keysAt returns the keys that a schema allows in the mapping at path.
