@@ -2,8 +2,6 @@ package taskcontainer
 
 import (
 	"context"
-	"fmt"
-	"os"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -25,5 +23,5 @@ func (*Finder) Listening(c container.InspectResponse) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ListeningIn(os.DirFS(fmt.Sprintf("/proc/%d/net", pid)))
+	return ListeningOf(pid)
 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"os"
+
+	"github.com/vishvananda/netns"
 
 	"skep/internal/sys/sockettable"
 )
@@ -15,30 +18,48 @@ const (
 	dockerResolver = "127.0.0.11"
 )
 
-// ListeningIn returns the addresses of the listening TCP sockets in a process's network namespace. net is the
-// content of /proc/PID/net.
-func ListeningIn(net fs.FS) ([]string, error) {
-	v4, err := listeners(net, "tcp")
+// ListeningOf returns the addresses of the listening TCP sockets in a process's network namespace.
+func ListeningOf(pid int) ([]string, error) {
+	if found, err := queryListeners(pid); err == nil {
+		return found, nil
+	}
+	return listeningIn(os.DirFS(fmt.Sprintf("/proc/%d/net", pid)))
+}
+
+// queryListeners is much faster than listeningIn, but needs root, and a module that a kernel may lack.
+func queryListeners(pid int) ([]string, error) {
+	namespace, err := netns.GetFromPid(pid)
 	if err != nil {
 		return nil, err
 	}
-	v6, err := listeners(net, "tcp6")
+	defer func() { _ = namespace.Close() }()
+	var found listeners
+	err = InNetwork(namespace, func() error { return sockettable.QueryTCPListeners(found.add) })
+	return found, err
+}
+
+// listeningIn reads the listeners from net, which is the content of /proc/PID/net.
+func listeningIn(net fs.FS) ([]string, error) {
+	var found listeners
+	if err := sockettable.Listeners(net, "tcp", found.add); err != nil {
+		return nil, err
+	}
+	err := sockettable.Listeners(net, "tcp6", found.add)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // IPv6 may be disabled
 		return nil, err
 	}
-	return append(v4, v6...), nil
+	return found, nil
 }
 
-func listeners(net fs.FS, table string) ([]string, error) {
-	var found []string
-	err := sockettable.Listeners(net, table, func(address netip.AddrPort) error {
-		if address.Addr().String() != dockerResolver {
-			found = append(found, address.String())
-		}
-		if len(found) > maxSockets {
-			return fmt.Errorf("there are more than %d listening sockets", maxSockets)
-		}
-		return nil
-	})
-	return found, err
+// listeners collects the addresses on which a container's own programs listen.
+type listeners []string
+
+func (l *listeners) add(address netip.AddrPort) error {
+	if address.Addr().String() != dockerResolver {
+		*l = append(*l, address.String())
+	}
+	if len(*l) > maxSockets {
+		return fmt.Errorf("there are more than %d listening sockets", maxSockets)
+	}
+	return nil
 }

@@ -26,14 +26,14 @@ func table(listeners ...string) *fstest.MapFile {
 func TestListening(t *testing.T) {
 	t.Parallel()
 	proc := fstest.MapFS{"tcp": table("127.0.0.11:40000", "127.0.0.1:80")}
-	if got, err := ListeningIn(proc); err != nil || !slices.Equal(got, []string{"127.0.0.1:80"}) {
+	if got, err := listeningIn(proc); err != nil || !slices.Equal(got, []string{"127.0.0.1:80"}) {
 		t.Errorf("without IPv6: got %v, %v", got, err)
 	}
 	proc["tcp6"] = table("[::1]:81", "[::ffff:10.0.0.2]:82")
-	if got, err := ListeningIn(proc); err != nil || !slices.Equal(got, []string{"127.0.0.1:80", "[::1]:81", "10.0.0.2:82"}) {
+	if got, err := listeningIn(proc); err != nil || !slices.Equal(got, []string{"127.0.0.1:80", "[::1]:81", "10.0.0.2:82"}) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if got, err := ListeningIn(fstest.MapFS{}); err == nil {
+	if got, err := listeningIn(fstest.MapFS{}); err == nil {
 		t.Errorf("a process that has ended listens on %v", got)
 	}
 }

@@ -55,7 +55,7 @@ func (s *Checker) Sockets(ctx context.Context, r *skep.NodeListSockets) (*skep.N
 		if err != nil {
 			continue
 		}
-		if listening, err := taskcontainer.ListeningIn(os.DirFS(fmt.Sprintf("/proc/%d/net", pid))); err == nil {
+		if listening, err := taskcontainer.ListeningOf(pid); err == nil {
 			reply.Tasks[id] = &skep.TaskSockets{
 				Listening: listening, Paused: c.State == container.StatePaused,
 				Healthy: strings.HasSuffix(c.Status, "(healthy)"), Work: processes.WorkOf(pid), Addresses: addressesOf(c),
@@ -95,7 +95,7 @@ func (s *Checker) Request(ctx context.Context, r *skep.NodeRequestSites) (*skep.
 	}
 	var listening []string
 	if r.GetDirect() {
-		listening, _ = taskcontainer.ListeningIn(os.DirFS(fmt.Sprintf("/proc/%d/net", pid))) // without them, any address is tried
+		listening, _ = taskcontainer.ListeningOf(pid) // without them, any address is tried
 	}
 	dial := func(ctx context.Context, network, address string) (conn net.Conn, _ error) {
 		err := inNetworkOf(namespace, func() (err error) {
