@@ -2,6 +2,7 @@ package nftables
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 	"syscall"
 
@@ -24,6 +25,25 @@ func hasRules(family uint8, table string) (bool, error) {
 	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table)))
 	rules, err := request.Execute(unix.NETLINK_NETFILTER, 0)
 	return len(rules) > 0, err
+}
+
+// Generation returns a number that changes with every change to any table, also by iptables-nft. It starts no process.
+func Generation() (uint32, error) {
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETGEN, 0)
+	request.AddData(&nl.Nfgenmsg{Version: unix.NFNETLINK_V0})
+	replies, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	if err != nil {
+		return 0, err
+	}
+	for _, reply := range replies {
+		attributes, _ := nl.ParseRouteAttr(reply[min(len(reply), nl.SizeofNfgenmsg):]) // an invalid reply has none
+		for _, a := range attributes {
+			if a.Attr.Type == unix.NFTA_GEN_ID && len(a.Value) == 4 {
+				return binary.BigEndian.Uint32(a.Value), nil
+			}
+		}
+	}
+	return 0, errors.New("the kernel has not reported the generation of its rules")
 }
 
 // Delete succeeds if there is no table. It asks the kernel itself, so that a table does not outlast the removal of the

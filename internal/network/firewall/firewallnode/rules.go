@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -42,6 +41,8 @@ type RuleReader struct {
 	heldByEngine map[uint16]bool
 	// intact has the settings of the last look, if that found the rules intact.
 	intact ruleSettings
+	// allTables and filterTable have what iptables-save has last printed.
+	allTables, filterTable lastListing
 }
 
 // ruleSettings decide which rules an engine writes. They change only when it restarts.
@@ -113,25 +114,24 @@ func (r *RuleReader) readSettings(ctx context.Context) (ruleSettings, error) {
 
 func (r *RuleReader) inspect(ctx context.Context, settings ruleSettings) (RuleFaults, error) {
 	if settings.nftables {
-		return inspectNftables(ctx, settings.masquerades)
+		return r.inspectNftables(ctx, settings.masquerades)
 	}
-	out, err := exec.CommandContext(ctx, "iptables-save").Output()
+	rules, err := r.allTables.ofIptables(ctx)
 	if err != nil {
 		return RuleFaults{}, fmt.Errorf("list the rules of iptables: %w", err)
 	}
-	rules := string(out)
 	flushed := !hasSourceNAT(rules, settings.bridge) || dropsForwarded(rules)
 	return RuleFaults{Missing: settings.masquerades && flushed, Hanging: r.hangingPorts(meshPorts(rules))}, nil
 }
 
 // inspectNftables need not look for a particular rule, because such an engine writes its whole table again when a change fails.
-func inspectNftables(ctx context.Context, masquerades bool) (RuleFaults, error) {
+func (r *RuleReader) inspectNftables(ctx context.Context, masquerades bool) (RuleFaults, error) {
 	hasRules, err := nftables.HasIPv4Rules(bridgesTable)
 	if err != nil {
 		return RuleFaults{}, fmt.Errorf("list the table ip %s: %w", bridgesTable, err)
 	}
-	filter, _ := exec.CommandContext(ctx, "iptables-save", "-t", "filter").Output() // such a machine need not have iptables
-	dropped := blocksPublishedPorts(string(filter), Uplinks())
+	filter, _ := r.filterTable.ofIptables(ctx, "-t", "filter") // such a machine need not have iptables
+	dropped := blocksPublishedPorts(filter, Uplinks())
 	return RuleFaults{Missing: masquerades && !hasRules, ForwardDropped: dropped}, nil
 }
 

@@ -55,7 +55,9 @@ func TestFlushOfTheFilterTable(t *testing.T) {
 func TestEngineIsAskedAgainBeforeAFaultIsReported(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
+	var reader RuleReader
 	setRules := func(rules string) {
+		reader.allTables = lastListing{} // the kernel does not count the changes to these rules
 		if err := os.WriteFile(filepath.Join(dir, "iptables-save"), []byte("#!/bin/sh\necho '"+rules+"'\n"), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +76,7 @@ func TestEngineIsAskedAgainBeforeAFaultIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer engine.Close()
-	reader := &RuleReader{Engine: engine}
+	reader.Engine = engine
 	expect := func(when string, missing, asks bool) {
 		t.Helper()
 		faults, err := reader.InspectRules(t.Context())

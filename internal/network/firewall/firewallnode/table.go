@@ -25,6 +25,16 @@ type kernel interface {
 	Delete() error
 }
 
+// kernelTable implements kernel.
+type kernelTable struct {
+	nftables.Table
+	last lastListing
+}
+
+func (k *kernelTable) List(ctx context.Context) (string, error) {
+	return k.last.get(nftables.Generation, func() (string, error) { return k.Table.List(ctx) })
+}
+
 // Table is swarmd's nftables table, with the file from which it is loaded at boot. It is not safe for concurrent use.
 type Table struct {
 	file   string
@@ -41,7 +51,7 @@ type Table struct {
 }
 
 // OpenTable returns the table of this network namespace, as an earlier swarmd has saved it in file. It changes nothing.
-func OpenTable(file string) *Table { return openTable(file, nftables.Table(tableName)) }
+func OpenTable(file string) *Table { return openTable(file, &kernelTable{Table: tableName}) }
 
 func openTable(file string, k kernel) *Table {
 	saved, _ := os.ReadFile(file) // without it, the table waits for the leader
