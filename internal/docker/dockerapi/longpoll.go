@@ -82,13 +82,14 @@ func (h *Handler) awaitRouteChange(ctx context.Context) {
 		if h.store() != st || routing.Digest(changes.Resync(), began) != last.digest {
 			return
 		}
-		select {
-		case <-time.After(min(restFactor*time.Since(began), maxRest)):
-		case <-ctx.Done():
-		}
+		rested := time.After(min(restFactor*time.Since(began), maxRest))
 		select {
 		case <-changes.Ready():
 		case <-time.After(recheckInterval):
+		case <-ctx.Done():
+		}
+		select { // last, so that it wakes no idle manager
+		case <-rested:
 		case <-ctx.Done():
 		}
 	}
