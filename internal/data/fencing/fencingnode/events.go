@@ -24,6 +24,8 @@ type taskEvents struct {
 	mu     sync.Mutex
 	exits  map[string]firstExit // by task ID
 	causes map[string]stopCause // likewise
+	// starts has the tasks whose containers have started since takeStarts. It is nil if events may be missing.
+	starts map[string]bool
 	// version is replaced, and changed is closed, at each event. Both are made when they are first needed.
 	version string
 	changed chan struct{}
@@ -41,7 +43,7 @@ func (t *taskEvents) run(ctx context.Context, e *localengine.Engine, log *slog.L
 		err := t.follow(ctx, e)
 		log.DebugContext(ctx, "stopped following the events of the engine's tasks", slog.Any("error", err))
 		// An engine that shuts down stops all containers. One that has kept running repeats its latest events.
-		t.change(func() { t.exits, t.causes = nil, nil })
+		t.change(func() { t.exits, t.causes, t.starts = nil, nil, nil })
 		select {
 		case <-ctx.Done():
 			return
@@ -104,6 +106,9 @@ func (t *taskEvents) record(taskID string, action events.Action) {
 		delete(t.exits, taskID)
 		return
 	case events.ActionStart:
+		if t.starts != nil {
+			t.starts[taskID] = true
+		}
 		if !hasExited {
 			return
 		}
@@ -138,6 +143,14 @@ func (t *taskEvents) current() (version string, exits map[string]firstExit) {
 		t.version, t.changed = rand.Text(), make(chan struct{})
 	}
 	return t.version, maps.Clone(t.exits)
+}
+
+// takeStarts returns the IDs of the tasks whose containers have started since its last call, if those are known.
+func (t *taskEvents) takeStarts() (starts map[string]bool, known bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	starts, t.starts = t.starts, map[string]bool{}
+	return starts, starts != nil
 }
 
 // await returns once version is outdated, or after limit.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -35,10 +36,14 @@ type Guard struct {
 	// refusing has those that [Guard.Refuses] reports.
 	refusing sync.Map
 
-	// turn orders the requests, and guards locked. That of a former leader may still be under way.
+	// turn orders the requests, and guards the fields below. That of a former leader may still be under way.
 	turn chan struct{}
 	// locked has the IDs of the tasks whose containers were locked or gone at the last request.
 	locked map[string]bool
+	// notRunning has the IDs of the ended tasks whose containers did not run at the last request. It is nil if that failed.
+	notRunning map[string]bool
+	// listedAt is when the engine was last asked for all of its running containers.
+	listedAt time.Time
 }
 
 // New returns a Guard, which needs Run. isProxy recognizes the proxy of the sites by its image, arguments and environment.
@@ -79,7 +84,7 @@ func (g *Guard) Serve(ctx context.Context, request *skep.NodeGuardContainers) (*
 	g.events.awaitStopEvents(ctx, request.GetTasks())
 	// The events are read first, so that the version is outdated if a container changes during the rest.
 	version, exits := g.events.current()
-	running, err := g.runningTasks(ctx)
+	running, err := g.runningTasks(ctx, request.GetTasks())
 	if err != nil {
 		return nil, err
 	}
@@ -121,21 +126,6 @@ func (g *Guard) Serve(ctx context.Context, request *skep.NodeGuardContainers) (*
 		}
 	}
 	return reply, nil
-}
-
-// runningTasks returns the IDs of the tasks whose containers run or are paused.
-func (g *Guard) runningTasks(ctx context.Context) (map[string]bool, error) {
-	containers, err := g.engine.Containers(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("its engine failed to list the containers: %w", err)
-	}
-	running := map[string]bool{}
-	for _, c := range containers {
-		if localengine.IsTask(c.Labels, c.Names...) {
-			running[c.Labels[localengine.TaskIDLabel]] = true
-		}
-	}
-	return running, nil
 }
 
 // guarded is the state of a container after its orders.
