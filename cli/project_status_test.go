@@ -165,3 +165,21 @@ volumes: {data: }`
 		status("other").lacks(t, "caddy")
 	})
 }
+
+func TestGlobalServiceIsListedWithTheTaskOfADownNode(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		const file = "services: {agent: {image: %s, deploy: {mode: global}}}"
+		s.deploy(fmt.Sprintf(file, "one")).expect(t, command.ExitOK)
+		s.Machine("w1").Kill()
+		s.Wait(time.Minute)
+		s.ctl("service", "ls").expect(t, command.ExitOK, "1/2 (1 unknown)", "node w1 is down")
+		s.ctl("-p", "app", "status").expect(t, command.ExitOK, "node w1 is down", "1/2 (1 unknown)")
+		whole := s.ctl("status")
+		whole.expect(t, command.ExitOK, "node w1 is down")
+		whole.lacks(t, "has not converged")
+		s.deploy(fmt.Sprintf(file, "two")).expect(t, command.ExitOK)
+
+		s.ctl("node", "rm", "w1").expect(t, command.ExitOK)
+		s.ctl("service", "ls").lacks(t, "unknown")
+	})
+}

@@ -68,8 +68,12 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 		return err
 	})
 	s.check(ctx, "the backups", s.gatherBackups)
+	namesDownNode := slices.ContainsFunc(s.problems, isNodeDown)
 	for _, v := range s.services {
 		c := s.statuses[v.Id]
+		if namesDownNode && c.GetState() == skep.ServiceConvergence_UNKNOWN {
+			continue // each global service would repeat that problem
+		}
 		atWork := model.Job(v.Spec) && c.GetState() == skep.ServiceConvergence_PROGRESSING
 		reported := slices.ContainsFunc(s.problems, func(p *skep.Problem) bool { return p.ServiceId == v.Id })
 		if c.GetState() == skep.ServiceConvergence_CONVERGED || atWork || reported {
@@ -133,6 +137,11 @@ func (s *statusReport) concerns(p *skep.Problem) bool {
 		return s.stack == "" || p.Stack == s.stack
 	}
 	return isSerious(p) && p.Relation != skep.Problem_UNRELATED
+}
+
+func isNodeDown(p *skep.Problem) bool {
+	kind, known := problem.KindOf(p.Id)
+	return known && kind == problem.NodeDown
 }
 
 func isSerious(p *skep.Problem) bool { return p.Severity >= skep.Problem_WARNING }

@@ -21,7 +21,7 @@ func (x *Explainer) Service(svc *api.Service) *skep.ServiceExplanation {
 	s := x.snapshot
 	e := &skep.ServiceExplanation{
 		ServiceId: svc.GetId(), Name: store.NameOf(svc), Update: svc.GetUpdateStatus().GetMessage(),
-		Convergence: status.Service(x.now, s, svc),
+		Convergence: status.Listed(x.now, s, svc),
 	}
 	if e.Convergence.Stopped {
 		e.Verdict, e.Next = "The service is stopped.", "run 'swarmctl stack start "+status.StackOf(svc)+"', or deploy the stack"

@@ -21,7 +21,7 @@ func (s *Server) Convergence(ctx context.Context, r *skep.ConvergenceRequest) (*
 		switch svc, ok := snapshot.Services.Get(id); {
 		case !ok || services[id] != nil:
 		case r.GetWithRuns():
-			services[id] = status.Service(s.cfg.Now(), snapshot, svc)
+			services[id] = status.Listed(s.cfg.Now(), snapshot, svc)
 		default:
 			services[id] = status.Convergence(s.cfg.Now(), snapshot, svc)
 		}

@@ -19,7 +19,7 @@ const (
 	briefRun = 30 * time.Second
 )
 
-// Service returns the status of a service or job.
+// Service returns the status of a service or job, by which its health is judged. [Listed] is for display.
 func Service(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceConvergence {
 	c := Convergence(now, s, svc)
 	if state.StackStopped(svc.GetSpec()) {

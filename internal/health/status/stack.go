@@ -23,7 +23,7 @@ func StackOf(svc *api.Service) string {
 }
 
 // Stacks returns the status of each stack by name, with "" for the services outside all stacks. statuses holds
-// the result of [Service] by ID. A service without one is left out.
+// the result of [Listed] by ID. A service without one is left out.
 func Stacks(services []*api.Service, statuses map[string]*skep.ServiceConvergence) map[string]Stack {
 	stacks := map[string]Stack{}
 	firstStopped := map[string]string{} // by stack
