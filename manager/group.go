@@ -88,5 +88,8 @@ func (g group) do(f func(*raft.Node) error) error {
 	return errNoLog()
 }
 
+// Members returns the managers as this one knows them, even without a leader.
+func (m *Manager) Members() []*api.RaftMember { return group{m}.Members() }
+
 // Alone reports whether this is the only manager.
-func (m *Manager) Alone() bool { return len(group{m}.Members()) < 2 }
+func (m *Manager) Alone() bool { return len(m.Members()) < 2 }

@@ -38,7 +38,8 @@ func TestDashboard(t *testing.T) {
 	s.token = s.other.ctl("ui", "token")
 	for _, step := range []func(){
 		s.logIn, s.deploy, s.markupStaysText, s.specAndUsage, s.filterLogs, s.update, s.explain,
-		s.crashLoop, s.removedTask, s.refusedLink, s.revisions, s.jobRuns, s.drain, s.leaderChange, s.loseQuorum, s.revoke,
+		s.crashLoop, s.removedTask, s.createAgain, s.refusedLink, s.revisions, s.jobRuns,
+		s.drain, s.leaderChange, s.loseQuorum, s.revoke,
 	} {
 		step()
 	}
@@ -113,6 +114,9 @@ func (s *scenario) update() {
 	s.see("#explanations", "The task has exited")
 	s.see("#log-lines", "starting version 1")
 	s.inspect("task")
+	s.open(s.watched, "/search?q=web.1")
+	s.see("#tasks .badge", "^running shutdown$")
+	s.inspect("search")
 }
 
 func (s *scenario) explain() {
@@ -147,17 +151,28 @@ func (s *scenario) loseQuorum() {
 	s.other.stop(syscall.SIGKILL)
 	s.see("#health", "no quorum")
 	s.see("#problems", "there is no leader.*cannot reach")
-	s.see("#stacks", "shop_web")
+	for _, m := range []*manager{s.leader, s.other} {
+		s.see("#quorum", m.name+" unreachable")
+	}
+	s.see("#service-shop_web", "last known: converged$")
+	s.see("#connection", "^no leader$")
 	s.inspect("leaderless")
+	s.open(s.watched, "/services/shop_web")
+	s.see("#rollout", "^Last known: 4/4 tasks running")
+	s.inspect("leaderless-service")
+	s.open(s.watched, "/")
+	s.see("#health", "no quorum")
 
 	s.watched.stop(syscall.SIGTERM)
 	s.see("#disconnected", "^Disconnected")
 	s.inspect("disconnected")
 	s.watched.start() // it verifies the token without a leader
-	s.see("#connection", "^live$")
+	s.see("#connection", "^no leader$")
 	s.see("#health", "no quorum")
+	s.see("#quorum", s.other.name)
 	s.other.start()
 	s.see("#quorum", "If another manager fails")
+	s.see("#connection", "^live$")
 }
 
 func (s *scenario) revoke() {

@@ -63,6 +63,26 @@ func (s *scenario) removedTask() {
 	s.leader.ctl("service", "rm", "demo_hello")
 }
 
+// createAgain replaces a service while its page is open under its name.
+func (s *scenario) createAgain() {
+	create := func(word string) {
+		s.leader.ctl("service", "create", "phoenix", "--detach", "--process", "/bin/sh", "--", "-c", "echo $0; exec sleep 600", word)
+	}
+	create("first")
+	s.open(s.watched, "/services/phoenix")
+	s.see("#log-lines", "first$")
+	s.leader.ctl("service", "rm", "phoenix")
+	s.see("h1", "Not found")
+	create("second")
+	s.see("#log-lines span:last-child", "^first second$")
+	s.leader.ctl("service", "rm", "phoenix") // the page may never see it missing
+	create("third")
+	s.see("#log-lines span:last-child", "^first second third$")
+	s.check(`document.getElementById("log-status").textContent === ""`)
+	s.inspect("created-again")
+	s.leader.ctl("service", "rm", "phoenix")
+}
+
 func (s *scenario) refusedLink() {
 	valid := s.leader.ctl("ui", "token", "ls", "-q")
 	revoked := s.leader.ctl("ui", "token")

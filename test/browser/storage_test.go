@@ -127,6 +127,7 @@ type preparedManager struct {
 
 func (m *preparedManager) Store() *store.Store        { return m.store }
 func (m *preparedManager) Leadership() rpc.Leadership { return leading{} }
+func (*preparedManager) Members() []*api.RaftMember   { return nil }
 
 func (m *preparedManager) ListDisks(context.Context, *skep.ListDisksRequest) (*skep.ListDisksResponse, error) {
 	disk := &skep.EngineDisk{Path: "/var/lib/docker", UsedPercent: 91, AvailableBytes: 3 << 30, Low: true}

@@ -1,10 +1,14 @@
 package dashboard
 
 import (
+	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -96,6 +100,25 @@ func TestOutputOfAFailedHealthCheck(t *testing.T) {
 	f.create(web, task)
 	f.await("/services/web", "The health check printed", "service&#39;s &lt;[hidden]&gt;")
 	f.await("/tasks/web-1", "The health check printed", "task&#39;s &lt;[hidden]&gt;")
+}
+
+func TestOutputOfAHealthCheckDoesNotPassToTheNextServiceOfThatName(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		open := request{httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), fixtureManager{f}, f.store.Read(), time.Now(), &polls{}}
+		defer open.polls.running.Wait()
+		defer cancel()
+		f.server.checkOutput(open, "old", "", redactor{})
+		synctest.Wait()
+		if f.server.checkOutput(open, "old", "", redactor{}) == "" {
+			t.Fatal("the output has not arrived")
+		}
+		if output := f.server.checkOutput(open, "new", "", redactor{}); output != "" {
+			t.Errorf("the new service has the output %q", output)
+		}
+	})
 }
 
 func TestNodeBarsShowRealUse(t *testing.T) {

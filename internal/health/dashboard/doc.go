@@ -7,9 +7,9 @@
 //
 // [Server] serves that on a port. [Pages] serves it on the control socket, to a swarmctl that has a token of its own.
 //
-// Pages are rendered from the manager's own replica, so they work without a leader. The health
-// report, logs, a stack's drift and measurements need one. Nodes are measured only while a page that
-// shows the figures is open.
+// Pages are rendered from the manager's own replica, so they work without a leader, and then mark each
+// state as the last known one. The health report, logs, a stack's drift and measurements need a leader.
+// Nodes are measured only while a page that shows the figures is open.
 //
 // # Guarantees
 //

@@ -116,6 +116,19 @@ type fixtureManager struct{ f *fixture }
 func (m fixtureManager) Store() *store.Store        { return m.f.store }
 func (m fixtureManager) Leadership() rpc.Leadership { return m.f }
 
+func (fixtureManager) Members() []*api.RaftMember {
+	member := func(id string, reachability api.RaftMemberStatus_Reachability) *api.RaftMember {
+		return &api.RaftMember{NodeId: id, Addr: id + ":4242", Status: &api.RaftMemberStatus{Reachability: reachability}}
+	}
+	return []*api.RaftMember{
+		member("m1", api.RaftMemberStatus_REACHABLE), member("m2", api.RaftMemberStatus_UNREACHABLE), member("m3", api.RaftMemberStatus_REACHABLE),
+	}
+}
+
+func (*fixture) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
+	return &skep.StatusResponse{NodeId: "m1", Addr: "m1:4242", Managers: []string{"m1:4242", "m2:4242", "m3:4242"}}, nil
+}
+
 func (f *fixture) Leader() (rpc.LeaderInfo, <-chan struct{}) {
 	return rpc.LeaderInfo{Self: !f.leaderless.Load()}, nil
 }

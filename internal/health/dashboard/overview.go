@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/rights"
 	"skep/internal/backup/coverage"
@@ -91,5 +92,23 @@ func (s *Server) health(r request) *skep.ClusterHealthResponse {
 	if err != nil {
 		node = &skep.StatusResponse{}
 	}
-	return problem.Leaderless(node, reason)
+	health := problem.Leaderless(node, reason)
+	health.Managers = knownManagers(r.manager, node.Addr)
+	return health
+}
+
+// knownManagers describes the managers without a leader. Only a leader hears from all of them, so no other one counts
+// as reachable.
+func knownManagers(m Manager, ownAddr string) []*skep.ManagerHealth {
+	var managers []*skep.ManagerHealth
+	for _, member := range m.Members() {
+		h := &skep.ManagerHealth{NodeId: member.GetNodeId(), Addr: member.GetAddr()}
+		if member.GetAddr() == ownAddr {
+			h.Reachability = skep.ManagerHealth_REACHABLE
+		} else if member.GetStatus().GetReachability() == api.RaftMemberStatus_UNREACHABLE {
+			h.Reachability = skep.ManagerHealth_UNREACHABLE
+		}
+		managers = append(managers, h)
+	}
+	return managers
 }

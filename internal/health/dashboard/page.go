@@ -90,12 +90,15 @@ func (s *Server) servePage(w http.ResponseWriter, r *http.Request, build pageBui
 }
 
 func (s *Server) render(r request, build pageBuilder) (string, error) {
+	p, templates := build(r), s.current
+	if !r.hasLeader() {
+		templates = s.lastKnown
+	}
 	var html strings.Builder
-	if err := s.templates.ExecuteTemplate(&html, "leader-banner", r.hasLeader()); err != nil {
+	if err := templates.ExecuteTemplate(&html, "leader-banner", nil); err != nil {
 		return "", err
 	}
-	p := build(r)
-	err := s.templates.ExecuteTemplate(&html, p.template, p.data)
+	err := templates.ExecuteTemplate(&html, p.template, p.data)
 	return escape.Lines(html.String()), err // html/template keeps characters that reorder text
 }
 

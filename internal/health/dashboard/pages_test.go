@@ -106,6 +106,70 @@ func TestOverviewWithoutALeader(t *testing.T) {
 	f.page("/services/web", `role="alert">This manager has no leader`)
 }
 
+func TestManagersKeepTheirNamesWithoutALeader(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.create(newNode("m2"), newNode("m3"))
+	f.leaderless.Store(true)
+	f.page("/", "host-m1 <i>reachable", "host-m2 <i>unreachable", "host-m3 <i>unknown")
+}
+
+func TestNothingIsCurrentWithoutALeader(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web := newService("web", 1)
+	web.Spec.Annotations.Labels[model.StackLabel] = "shop"
+	f.create(web, newTask(web, 1, "m1", api.TaskState_RUNNING, ""))
+	for path, state := range map[string]string{
+		"/": "converged", "/services": "converged", "/services/web": "converged", "/stacks/shop": "converged",
+		"/nodes": "ready", "/nodes/m1": "ready", "/tasks/web-1": "running", "/search?q=web.1": "running",
+	} {
+		f.leaderless.Store(false)
+		f.page(path, `good">`+state)
+		f.leaderless.Store(true)
+		page := f.page(path, `idle">last known: `+state)
+		if page = strings.Replace(page, `good">host-m1 <i>reachable`, "", 1); strings.Contains(page, `good"`) {
+			t.Errorf("%s shows something as working:\n%s", path, page)
+		}
+	}
+	f.page("/services/web", "Last known: 1/1 tasks running")
+	f.page("/tasks/web-1", "<b>Last known: ")
+}
+
+func TestGlobalServiceWithANodeDown(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	agent, down := newService("agent", 0), newNode("w1")
+	agent.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
+	down.Status.State = api.NodeStatus_DOWN
+	lost := newTask(agent, 0, "w1", api.TaskState_RUNNING, "")
+	lost.Id, lost.DesiredState = "lost", api.TaskState_SHUTDOWN
+	f.create(agent, down, lost, newTask(agent, 0, "m1", api.TaskState_RUNNING, ""))
+	f.inOrder(f.page("/services"), "0 of 1 converged", "1/2 (1 unknown)", `warning">unknown`, "node host-w1 is down")
+	f.page("/services/agent", "1/2 tasks running, 1 unknown.", "node host-w1 is down")
+}
+
+func TestSearchListsRunningAndNewerTasksFirst(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web, down := newService("web", 1), newNode("w1")
+	down.Status.State = api.NodeStatus_DOWN
+	f.create(web, down)
+	add := func(id, node string, state api.TaskState) {
+		task := newTask(web, 1, node, state, "")
+		task.Id = id
+		f.create(task)
+	}
+	add("a-running", "m1", api.TaskState_RUNNING)
+	add("b-lost", "w1", api.TaskState_RUNNING)
+	for i := range maxSearchHits {
+		add(fmt.Sprintf("c-failed-%02d", i), "m1", api.TaskState_FAILED)
+	}
+	add("d-running", "m1", api.TaskState_RUNNING)
+	add("e-starting", "m1", api.TaskState_STARTING)
+	f.inOrder(f.page("/search?q=web.1"), "d-running", "a-running", "e-starting", "b-lost", "c-failed-24", "c-failed-23", "4 more matches")
+}
+
 func TestPairedMachineIsOneNode(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -26,7 +26,7 @@ type polls struct {
 	usage    poll[*skep.StatsResponse]
 	machines poll[*skep.StatsResponse]
 	disks    poll[*skep.ListDisksResponse]
-	check    poll[string]
+	check    poll[printedCheck]
 	network  poll[*skep.CheckNetworkResponse]
 	health   keptHealth
 }

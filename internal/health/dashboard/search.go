@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -45,11 +46,26 @@ func (s *Server) searchPage(r request) page {
 			tasks = append(tasks, t)
 		}
 	}
-	slices.SortFunc(tasks, model.ByCreation)
+	slices.SortFunc(tasks, func(a, b *api.Task) int {
+		return cmp.Or(cmp.Compare(searchRank(r.snapshot, a), searchRank(r.snapshot, b)), model.ByCreation(b, a))
+	})
 	tasks, moreTasks := head(tasks, maxSearchHits)
 	results.Stacks, results.Nodes = stackGroups(summary, services, redactors), s.nodeBoxes(r, machines)
 	results.Tasks, results.More = newTaskTable(r, tasks, redactors), moreServices+moreNodes+moreTasks
 	return page{"search", results}
+}
+
+// searchRank puts the tasks that run first, and those that have ended last.
+func searchRank(s *store.Snapshot, t *api.Task) int {
+	reached := t.GetStatus().GetState()
+	if model.Terminal(reached) {
+		return 2
+	}
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	if reached == api.TaskState_RUNNING && !model.NodeLost(n) {
+		return 0
+	}
+	return 1
 }
 
 // namesTask reports whether a query in lower case is the name of t, such as shop_web.1 or web.1, or of its container.

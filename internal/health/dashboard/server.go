@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
+	"skep/api"
 	"skep/internal/access/uitoken"
 	"skep/rpc"
 	"skep/store"
@@ -38,6 +39,7 @@ var errNoManager = errors.New("this node is not running a manager: it is a worke
 type Manager interface {
 	Store() *store.Store
 	Leadership() rpc.Leadership
+	Members() []*api.RaftMember
 }
 
 // Config configures a Server. All fields are required.
@@ -52,8 +54,9 @@ type Config struct {
 
 // Server serves the dashboard.
 type Server struct {
-	cfg       Config
-	templates *template.Template
+	cfg Config
+	// current renders the pages while there is a leader, and lastKnown otherwise.
+	current, lastKnown *template.Template
 	// summary is the most recent summary. summarizing lets concurrent requests share its computation.
 	summary     atomic.Pointer[summary]
 	summarizing singleflight.Group
@@ -61,7 +64,12 @@ type Server struct {
 
 // New returns a server.
 func New(cfg Config) *Server {
-	return &Server{cfg: cfg, templates: template.Must(template.ParseFS(files, "templates/*.html"))}
+	return &Server{cfg: cfg, current: parseTemplates(true), lastKnown: parseTemplates(false)}
+}
+
+func parseTemplates(hasLeader bool) *template.Template {
+	funcs := template.FuncMap{"hasLeader": func() bool { return hasLeader }}
+	return template.Must(template.New("").Funcs(funcs).ParseFS(files, "templates/*.html"))
 }
 
 // Serve serves l until ctx is done, and closes it.

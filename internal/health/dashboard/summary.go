@@ -56,7 +56,7 @@ func newSummary(snapshot *store.Snapshot, now time.Time) *summary {
 	s := &summary{version: snapshot.Version()}
 	services, statuses := slices.Collect(snapshot.Services.All()), map[string]*skep.ServiceConvergence{}
 	for _, svc := range services {
-		c := status.Service(now, snapshot, svc)
+		c := status.Listed(now, snapshot, svc)
 		statuses[svc.GetId()] = c
 		s.services = append(s.services, serviceStatus{service: svc, convergence: c, schedule: schedule.Report(snapshot, svc, now)})
 		if status.Changing(svc, c) {

@@ -28,16 +28,21 @@ function connect() {
   }
   // Browsers allow six connections to a host, and a hidden tab would only load the manager.
   if (document.hidden) return;
-  let logs, updated;
+  let logQuery, logStream, updated;
   follow(`/data${location.pathname}${location.search}`, token, signal, {
-    opened: () => showConnection(""),
     received({ html }) {
       updated = new Date();
       if (!html) return;
       show(html);
+      showConnection("");
       const query = page.querySelector("[data-logs]")?.dataset.logs;
       element("logs").hidden = !query;
-      if (query && !logs) followLogs((logs = query), token, signal);
+      if (query === logQuery) return;
+      // A service that is created again has the same name, but a new ID.
+      logQuery = query;
+      logStream?.abort();
+      logStream = new AbortController();
+      if (query) followLogs(query, token, AbortSignal.any([signal, logStream.signal]));
     },
     failed(reason) {
       const age = updated ? ` This page is from ${localTime(updated)}.` : "";
@@ -57,6 +62,7 @@ function show(html) {
   // In a crash loop, a failed task is removed within seconds. Its page stays readable.
   if (parsed.content.getElementById("not-found") && element("removed")) {
     element("removed").hidden = false;
+    element("no-leader").hidden = parsed.content.getElementById("no-leader").hidden;
     return;
   }
   showTimes(parsed.content);
@@ -64,10 +70,17 @@ function show(html) {
   document.title = `${page.querySelector("h1").textContent} · Skep`;
 }
 
+function connectionState(problem) {
+  if (problem) return ["disconnected", "bad"];
+  if (page.querySelector("#no-leader:not([hidden])")) return ["no leader", "warning"];
+  return ["live", "good"];
+}
+
 function showConnection(problem) {
   const badge = element("connection");
-  badge.textContent = problem ? "disconnected" : "live";
-  badge.className = `private badge ${problem ? "bad" : "good"}`;
+  const [text, tone] = connectionState(problem);
+  if (badge.textContent !== text) badge.textContent = text;
+  badge.className = `private badge ${tone}`;
   const banner = element("disconnected");
   if (banner.textContent !== problem) banner.textContent = problem; // screen readers repeat each change
   banner.hidden = !problem;

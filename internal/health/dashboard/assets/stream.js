@@ -22,7 +22,7 @@ export async function follow(url, token, signal, { opened, received, failed, rej
       });
       if (response.status === 401) return rejected(await response.text());
       if (response.ok) {
-        opened();
+        opened?.();
         for await (const event of events(response.body)) {
           restartWatchdog();
           received(event);
