@@ -71,14 +71,6 @@ func HidesTask(s *store.Snapshot, svc *api.Service, now time.Time) bool {
 	return slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), isUnanswered) && Of(s, svc, now) == Closed
 }
 
-// RejectsTask reports whether the gate of svc has kept visitors from a new task for longer than a good answer takes to open it.
-func RejectsTask(s *store.Snapshot, svc *api.Service, now time.Time) bool {
-	isOverdue := func(t *api.Task) bool {
-		return isReady(t) && isUnanswered(t) && now.Sub(model.StateChangedAt(t)) > verdict.GateTimeout+maxInterval
-	}
-	return slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), isOverdue) && Of(s, svc, now) == Closed
-}
-
 // MarkNewTask marks t if a running deploy gates its service. t is a private copy of a task that has not been ready yet.
 func MarkNewTask(s *store.Snapshot, t *api.Task) {
 	if svc, exists := s.Services.Get(t.GetServiceId()); exists && runningDeploy(s, svc) != nil {

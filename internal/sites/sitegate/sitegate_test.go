@@ -22,7 +22,6 @@ import (
 	"skep/internal/sites/site"
 	"skep/internal/sites/sitecheck"
 	"skep/internal/sites/sitegate"
-	"skep/internal/sites/verdict"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -494,25 +493,4 @@ func TestWhichDeploysAreGated(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestGateRejectsATaskOnlyOnceAGoodAnswerIsOverdue(t *testing.T) {
-	inSwarm(t, func(s *swarm) {
-		expect := func(want bool) {
-			t.Helper()
-			if got := sitegate.RejectsTask(s.store.Read(), s.web(), time.Now()); got != want {
-				s.t.Errorf("got %t, want %t", got, want)
-			}
-		}
-		s.set(answers(500))
-		s.begin()
-		s.replace("old", "new")
-		wait(verdict.GateTimeout)
-		expect(false)
-		wait(2 * time.Second)
-		expect(true)
-		s.set(answers(200))
-		wait(2 * time.Second)
-		expect(false)
-	})
 }

@@ -28,9 +28,6 @@ type Written struct {
 	LastReady *api.TaskSpec
 	// HasStarted is set if a task has started with the present image, and Late if one has missed its limit.
 	HasStarted, Late bool
-	// FailsAtGate is set if its visitors wait because its new task gives no good answer. The deploy may not have checked
-	// the site yet, as while another service converges.
-	FailsAtGate bool
 	// HasDataToItself is set if it writes to data that no other service mounts.
 	HasDataToItself bool
 	// ThirdParty is set if its present image is a third-party one, and it is not the proxy. The pulled images of a deploy
@@ -303,23 +300,7 @@ func newSparing(undo, failed *skep.StackDeploy, files Files, written map[string]
 		p.upgrades = append(p.upgrades, u)
 	}
 	slices.SortFunc(p.upgrades, byName)
-	for _, u := range p.upgrades {
-		u.failed = u.failed || p.cancelledWhileItsSiteFailed(u)
-	}
 	return p
-}
-
-// cancelledWhileItsSiteFailed reports whether a cancellation has only cut short the verdict on new code of the owner: its
-// site has begun to fail, and nothing else that the undo reverts can be the cause.
-func (p *sparing) cancelledWhileItsSiteFailed(u *upgrade) bool {
-	if !p.undo.UndoesCancellation || !ServiceOf(p.failed, u.name).GetOwnCode() {
-		return false
-	}
-	newlyFails := func(st *skep.AwaitedSite) bool {
-		_, fails := p.failed.FailingSites[siteKey(st)]
-		return (fails || u.FailsAtGate) && st.Service == u.name && historyOf(st) == workedAtStart
-	}
-	return slices.ContainsFunc(p.failed.Sites, newlyFails) && !p.revertsSomethingBehind(u, []*upgrade{u})
 }
 
 // hasFailedIn reports whether u has failed itself. The first row that matches decides.

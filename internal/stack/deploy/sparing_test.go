@@ -22,7 +22,7 @@ import (
 //	own             no other service mounts its data
 //	failed, starting, pulling, stalled, lost, completed
 //	                how far it has come; by default it is ready
-//	site, site-fails, fails-at-gate, listened, built, new, removed, unchanged-image, old-serves, saved, start-first
+//	site, site-fails, listened, built, new, removed, unchanged-image, old-serves, saved, start-first
 func spareCase(outcome skep.StackDeploy_Outcome, services []string) *skep.StackDeploy {
 	undo, failedDeploy := &skep.StackDeploy{}, &skep.StackDeploy{Outcome: outcome}
 	files, written := Files{StackOrder: depends.Graph{}}, map[string]Written{}
@@ -42,9 +42,6 @@ func spareCase(outcome skep.StackDeploy_Outcome, services []string) *skep.StackD
 		if has("site-fails") {
 			st := &skep.AwaitedSite{Service: name}
 			failedDeploy.Sites, failedDeploy.FailingSites = []*skep.AwaitedSite{st}, map[string]bool{siteKey(st): true}
-		}
-		if has("fails-at-gate") {
-			failedDeploy.Sites = []*skep.AwaitedSite{{Service: name}}
 		}
 		if has("saved") {
 			failedDeploy.Saved = append(failedDeploy.Saved, name)
@@ -101,8 +98,6 @@ func writtenOf(name string, words []string, order depends.Graph) Written {
 			order[name] = append(order[name], &skep.StackDependency{Service: value})
 		case "site":
 			spec.Annotations.Labels["traefik.http.routers.web.rule"] = "Host(`shop.example`)"
-		case "fails-at-gate":
-			w.FailsAtGate = true
 		case "own":
 			w.HasDataToItself = true
 		case "new":
@@ -184,13 +179,8 @@ func TestSpare(t *testing.T) {
 		"a start and a failed peer": {cancelled, "db writes=rows starting; backup writes=rows failed", "db STARTING with db"},
 		"a start and another peer":  {cancelled, "db writes=rows starting; log writes=rows pulling", "db STARTING with db, log GROUP with db"},
 
-		"a cancelled build that fails":   {cancelled, "app site site-fails built writes=rows own; worker", ""},
-		"a cancelled build that works":   {cancelled, "app site built writes=rows own", "app OWN_DATA with app"},
-		"its cache may be the cause":     {cancelled, "app site site-fails built writes=rows own needs=cache; cache", "app OWN_DATA with app"},
-		"a build that fails at the gate": {cancelled, "app site fails-at-gate built writes=rows own; worker starting", ""},
-		"at the gate, with a new cache":  {cancelled, "app site fails-at-gate built writes=rows own needs=cache; cache", "app OWN_DATA with app"},
-		"a third-party site at the gate": {cancelled, "app site fails-at-gate writes=rows own", "app OWN_DATA with app"},
-		"a third-party site may migrate": {cancelled, "app site site-fails writes=rows own", "app OWN_DATA with app"},
+		"a cancelled build that may migrate": {cancelled, "app site site-fails built writes=rows own; worker", "app OWN_DATA with app"},
+		"a cancelled build that works":       {cancelled, "app site built writes=rows own", "app OWN_DATA with app"},
 	} {
 		if got := reasonsOf(spareCase(c.outcome, strings.Split(c.services, "; "))); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

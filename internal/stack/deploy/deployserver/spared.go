@@ -10,7 +10,6 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/images/thirdparty"
 	"skep/internal/sites/readiness"
-	"skep/internal/sites/sitegate"
 	"skep/internal/stack/deploy"
 	"skep/internal/stack/lookup"
 	"skep/internal/state"
@@ -40,7 +39,6 @@ func (r *run) writtenServices(s *store.Snapshot, targets []*skep.StackService) m
 			w.Present = v.Spec
 			w.Status = status.Convergence(r.leader.planner.Now(), s, v)
 			w.LastReady = lastReady(s, v)
-			w.FailsAtGate = sitegate.RejectsTask(s, v, r.leader.planner.Now())
 			w.HasStarted = hasStartedImage(s, v)
 			lacksBackup := len(r.record.Unsaved) > 0 && thirdparty.IsPulled(s, reports, v)
 			w.ThirdParty = (lacksBackup || thirdparty.Runs(s, reports, v)) && !thirdparty.IsExempt(v)
