@@ -107,14 +107,42 @@ func AllowedAfterRollback(earlier *api.ServiceSpec, private, public []*api.Servi
 	if !Private(earlier) || !slices.ContainsFunc(public, sharesSite) {
 		return Allowed(earlier), nil
 	}
-	for _, st := range SitesOf(earlier) {
-		if !slices.ContainsFunc(public, st.isServedBy) {
-			return nil, model.Errorf(model.Precondition,
-				"service %s: in this revision one x-skep.allow covers a site that is public now and a site that is not, so a rollback "+
-					"would close the first or open the second; choose another revision, or deploy its files with 'swarmctl up'", name)
-		}
+	if !allRoutesAreAmong(earlier, public) {
+		return nil, model.Errorf(model.Precondition,
+			"service %s: in this revision one x-skep.allow covers a site that is public now and a route that is not, so a rollback "+
+				"would close the site or open the route; choose another revision, or deploy its files with 'swarmctl up'", name)
 	}
 	return nil, nil
+}
+
+// allRoutesAreAmong reports whether others have each site of spec, and each of its routers that gives no site.
+func allRoutesAreAmong(spec *api.ServiceSpec, others []*api.ServiceSpec) bool {
+	for _, st := range SitesOf(spec) {
+		if !slices.ContainsFunc(others, st.isServedBy) {
+			return false
+		}
+	}
+	for _, rule := range rulesWithoutSite(spec) {
+		hasRule := func(other *api.ServiceSpec) bool { return slices.Contains(rulesWithoutSite(other), rule) }
+		if !slices.ContainsFunc(others, hasRule) {
+			return false
+		}
+	}
+	return true
+}
+
+// rulesWithoutSite returns the rules of the TCP routers, and of the HTTP routers that name no host.
+func rulesWithoutSite(spec *api.ServiceSpec) (rules []string) {
+	labels := settingsOf(spec.GetAnnotations().GetLabels())
+	for _, router := range labels.sections("tcp.routers.") {
+		rules = append(rules, router["rule"])
+	}
+	for _, router := range labels.sections("http.routers.") {
+		if len(matchesOf(router["rule"])) == 0 {
+			rules = append(rules, router["rule"])
+		}
+	}
+	return rules
 }
 
 // middlewareLabels returns the labels that list the middlewares of each router, in every spelling that is in use.

@@ -103,6 +103,14 @@ func TestRollbackOpensNoSiteBesideAPublicOne(t *testing.T) {
 	if ranges, err := AllowedAfterRollback(earlier, nil, []*api.ServiceSpec{shop, admin}); err != nil || ranges != nil {
 		t.Errorf("with both public: got %q, %v", ranges, err)
 	}
+	withTCP := []string{"http.routers.r.rule=Host(`shop`)", "tcp.routers.db.rule=HostSNI(`*`)"}
+	earlier = withAllow(service("s_web", withTCP...), homeNetwork).Spec
+	if ranges, err := AllowedAfterRollback(earlier, nil, []*api.ServiceSpec{shop}); err == nil {
+		t.Errorf("without a public TCP router: got %q", ranges)
+	}
+	if ranges, err := AllowedAfterRollback(earlier, nil, []*api.ServiceSpec{service("s_web", withTCP...).Spec}); err != nil || ranges != nil {
+		t.Errorf("with a public TCP router: got %q, %v", ranges, err)
+	}
 }
 
 func TestWaysAroundAllow(t *testing.T) {

@@ -36,6 +36,8 @@ func checkPrivateSites(caller *rights.Caller, r *apply.Request, p *Prediction) {
 		comesFromFiles := p.services[name] != nil && !r.Options.Rollback && !r.Options.Unattended
 		leak := site.LeakOf(p.After, svc)
 		isNewLeak := leak != nil && site.Private(old.GetSpec()) && site.LeakOf(p.Before, old) == nil
+		bringsItsLeakBack := leak != nil && old == nil && r.Options.Rollback && leak.Through.GetId() == svc.GetId()
+		isNewLeak = isNewLeak || bringsItsLeakBack
 		if leak != nil && (comesFromFiles || isNewLeak) {
 			p.noteRefusedLeak(leak)
 		}

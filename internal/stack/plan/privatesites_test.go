@@ -73,6 +73,9 @@ func TestAllowIsRefusedWhereItWouldNotHold(t *testing.T) {
 	published := withPort(private(), 8080, api.PortConfig_HOST)
 	stacktest.ExpectRefusal(t, f.MustPlan(stacktest.ServicePart(published)), "publishes its port 8080")
 	stacktest.ExpectRefusal(t, planRollback(t, f, published), "a rollback keeps x-skep.allow")
+
+	afterRemoval := besideProxy(t, api.PortConfig_HOST)
+	stacktest.ExpectRefusal(t, planRollback(t, afterRemoval, published), "a rollback keeps x-skep.allow")
 }
 
 func TestProxyMayNotOpenThePrivateSiteOfAnotherStack(t *testing.T) {
