@@ -110,7 +110,7 @@ func QueryMembership(ctx context.Context, e *localengine.Engine) (Membership, er
 	if !agentHasExited && !m.failed {
 		return m, nil
 	}
-	reason := fmt.Sprintf("the Docker Engine at %s has not finished leaving its swarm: if this lasts, restart it", e.Socket())
+	reason := fmt.Sprintf("the Docker Engine at %s has not finished leaving its swarm: if this lasts, finish that with 'docker swarm leave'", e.Socket())
 	if m.failed {
 		reason = fmt.Sprintf("the Docker Engine at %s has a failed swarm membership: if this lasts, reset it with 'docker swarm leave': %s", e.Socket(), info.Error)
 	}

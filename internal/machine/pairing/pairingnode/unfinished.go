@@ -2,6 +2,7 @@ package pairingnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -94,10 +95,25 @@ func (l *Link) reset(ctx context.Context, unfinished unfinishedError) error {
 	l.Log.InfoContext(ctx, "the Docker Engine has not finished a leave or a join; it leaves and joins again")
 	l.resetPauses.Initial, l.resetPauses.Max = firstResetPause, maxResetPause
 	l.nextReset = time.Now().Add(l.resetPauses.Next())
-	if users.hasTasks { // without its agent, the engine would leave them running, and forget them
-		if err := l.StopTasks(ctx, m.certifiedNode()); err != nil {
+	if users.hasTasks {
+		if err := l.stopAbandonedTasks(ctx, m); err != nil {
 			return fmt.Errorf("stop its tasks: %w", err)
 		}
 	}
 	return l.leaveWithout(ctx, users.standalone)
+}
+
+// stopAbandonedTasks fails unless no task runs afterwards. Without its agent, a leaving engine forgets them and lets them run.
+func (l *Link) stopAbandonedTasks(ctx context.Context, m Membership) error {
+	if err := l.StopTasks(ctx, m.certifiedNode()); err != nil {
+		return err
+	}
+	users, err := findSwarmUsers(ctx, l.Engine)
+	if err != nil {
+		return err
+	}
+	if users.hasTasks {
+		return errors.New("some still run: stop them with 'docker stop'")
+	}
+	return nil
 }

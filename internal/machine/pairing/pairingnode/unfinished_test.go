@@ -92,7 +92,7 @@ func (e *halfwayEngine) stopTasks(_ context.Context, nodeID string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.events = append(e.events, "stop the tasks of "+nodeID)
-	e.runsTask = false
+	e.runsTask = e.runsTask && nodeID == ""
 	return nil
 }
 
@@ -170,12 +170,13 @@ func TestEngineThatCannotFinishLeavesAgain(t *testing.T) {
 		"a second join has failed late": {&halfwayEngine{swarm: agentHasFailed, joinsAt: slow, certified: "paired"}, "leave"},
 		"its manager has died":          {&halfwayEngine{swarm: awaitsSession, joinsAt: dead, certified: "paired"}, "leave"},
 
-		"a slow join":                {&halfwayEngine{swarm: awaitsCertificate, joinsAt: slow, joinedDrained: true}, ""},
-		"Docker restarts its agent":  {&halfwayEngine{swarm: agentHasFailed, certified: "paired", runsTask: true}, ""},
-		"a leave of another swarm":   {&halfwayEngine{swarm: stoppedWhenActive, certified: "foreign", runsTask: true}, ""},
-		"a failed join of another":   {&halfwayEngine{swarm: agentHasFailed, joinsAt: dead}, ""},
-		"a running join of another":  {&halfwayEngine{swarm: awaitsCertificate, joinsAt: dead}, ""},
-		"a shutdown after the leave": {&halfwayEngine{swarm: inNoSwarm, certified: "paired", leaveRecorded: true}, ""},
+		"its tasks cannot be told apart": {&halfwayEngine{swarm: stoppedWhenActive, leaveRecorded: true, runsTask: true}, "stop the tasks of "},
+		"a slow join":                    {&halfwayEngine{swarm: awaitsCertificate, joinsAt: slow, joinedDrained: true}, ""},
+		"Docker restarts its agent":      {&halfwayEngine{swarm: agentHasFailed, certified: "paired", runsTask: true}, ""},
+		"a leave of another swarm":       {&halfwayEngine{swarm: stoppedWhenActive, certified: "foreign", runsTask: true}, ""},
+		"a failed join of another":       {&halfwayEngine{swarm: agentHasFailed, joinsAt: dead}, ""},
+		"a running join of another":      {&halfwayEngine{swarm: awaitsCertificate, joinsAt: dead}, ""},
+		"a shutdown after the leave":     {&halfwayEngine{swarm: inNoSwarm, certified: "paired", leaveRecorded: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
