@@ -71,7 +71,8 @@ func (s *statusReport) gather(ctx context.Context) (err error) {
 	namesDownNode := slices.ContainsFunc(s.problems, isNodeDown)
 	for _, v := range s.services {
 		c := s.statuses[v.Id]
-		if namesDownNode && c.GetState() == skep.ServiceConvergence_UNKNOWN {
+		lacksNode := v.Spec.GetGlobal() != nil && c.GetState() == skep.ServiceConvergence_UNKNOWN
+		if namesDownNode && lacksNode {
 			continue // each global service would repeat that problem
 		}
 		atWork := model.Job(v.Spec) && c.GetState() == skep.ServiceConvergence_PROGRESSING
