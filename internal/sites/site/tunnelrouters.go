@@ -88,6 +88,11 @@ func (p Proxy) Tunnels(st Site) bool {
 	return false
 }
 
+// LeavesOffTunnel reports whether the proxy has a tunnel that does not serve a site, although the site lacks the key allow.
+func (p Proxy) LeavesOffTunnel(st Site) bool {
+	return p.hasTunnel() && !st.labels.declaresAllow() && !p.Tunnels(st)
+}
+
 // tunnelsRouter reports whether the tunnel serves a declared router.
 func (p Proxy) tunnelsRouter(router declaration) bool {
 	return router.protocol == "http" && p.tunnelRouters(router.owner.labels)[strings.ToLower(router.name)] != nil

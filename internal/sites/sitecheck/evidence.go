@@ -124,14 +124,29 @@ func (o *observation) checkedSite(st site.Site, e verdict.Evidence, why string) 
 	default:
 		checked.Result = skep.CheckedSite_PASSES
 	}
-	lacksTunnel := slices.ContainsFunc(o.cutOff, func(p site.Proxy) bool { return p.Tunnels(st) })
-	if lacksTunnel && checked.Result == skep.CheckedSite_PASSES { // no version of the site is to blame
-		checked.Text = "passes its check, but no visitor from outside reaches it, because the tunnel is not connected"
+	if checked.Result == skep.CheckedSite_PASSES { // no version of the site is to blame for the tunnel
+		checked.Text = o.withTunnelLimits(st, checked.Text)
 	}
 	if e.UnreachableLogin != "" { // it comes from a label
 		checked.Text = redact.NewFinder(o.snapshot).Service(o.GetId()).Text(checked.Text)
 	}
 	return checked
+}
+
+// withTunnelLimits corrects the summary of a site that has passed its check, if the visitors of a tunnel do not reach it.
+func (o *observation) withTunnelLimits(st site.Site, summary string) string {
+	if slices.ContainsFunc(o.cutOff, func(p site.Proxy) bool { return p.Tunnels(st) }) {
+		return "passes its check, but no visitor from outside reaches it, because the tunnel is not connected"
+	}
+	isServedAsUsual := slices.ContainsFunc(o.proxies, func(p site.Proxy) bool { return !p.LeavesOffTunnel(st) })
+	if isServedAsUsual || o.lacksProxy() {
+		return summary
+	}
+	hasPorts := slices.ContainsFunc(o.proxies, func(p site.Proxy) bool { return !p.HasOnlyTunnel() })
+	if hasPorts {
+		return "is not on the tunnel; on the proxy's own ports, it " + summary
+	}
+	return "passes its check, but no visitor reaches it, because it is not on the tunnel, and the proxy publishes no port"
 }
 
 // captured reports whether the proxy's answer for a site comes from another service.
