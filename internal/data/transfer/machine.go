@@ -20,6 +20,8 @@ func MachineOf(s *store.Snapshot, e *skep.MoveEndpoint) (pair.Machine, error) {
 	switch m := pair.MachineOf(s.Nodes.Get, n); {
 	case model.NodeLost(m.Engine):
 		return m, fmt.Errorf("node %s is down", e.Hostname)
+	case !m.Paired() && pair.WantsEngine(m.Swarmd):
+		return m, fmt.Errorf("swarmd runs on node %s, but its Docker Engine has not joined: 'swarmctl cluster health' shows why", e.Hostname)
 	case !m.Paired():
 		return m, fmt.Errorf("node %s is not a Docker Engine with swarmd: "+
 			"install Skep there and start 'swarmd --engine /var/run/docker.sock --join-addr MANAGER'", e.Hostname)
