@@ -37,6 +37,18 @@ func Allowed(spec *api.ServiceSpec) []string {
 	return nil
 }
 
+// OpenedRange returns a range in the key allow of spec that covers all IPv4 or all IPv6 addresses, unless earlier has it too.
+// It returns "" if there is none.
+func OpenedRange(earlier, spec *api.ServiceSpec) string {
+	before := parseRanges(Allowed(earlier))
+	for _, allowed := range parseRanges(Allowed(spec)) {
+		if allowed.Bits() == 0 && !slices.Contains(before, allowed) {
+			return allowed.String()
+		}
+	}
+	return ""
+}
+
 // isPrivate reports whether a router has the middleware of allow.
 func (s settings) isPrivate() bool { return slices.ContainsFunc(s.list("middlewares"), isAllowName) }
 

@@ -100,20 +100,34 @@ func privateSpecs(s *store.Snapshot, stack string) (specs []*api.ServiceSpec) {
 	return specs
 }
 
-// lostAllowList returns a loss if a service no longer has the key allow, or takes over a site that had it. old may be nil.
+// lostAllowList returns a loss if a service opens a site that had the key allow: its own, or one that it takes over. It does
+// so by leaving out the key, or by listing all addresses. old may be nil.
 func (d *dryDeployment) lostAllowList(old, written *api.Service) []loss {
-	if written == nil || site.Private(written.GetSpec()) {
+	if written == nil {
 		return nil
 	}
-	isNewlyShared := func(private *api.ServiceSpec) bool {
-		return site.ShareSite(private, written.GetSpec()) && !site.ShareSite(private, old.GetSpec())
+	name, spec := store.NameOf(written)+":allow", written.GetSpec()
+	var earlier []*api.ServiceSpec
+	if site.Private(old.GetSpec()) {
+		earlier = append(earlier, old.GetSpec())
 	}
-	takesOver := slices.ContainsFunc(d.privateBefore, isNewlyShared)
-	if !site.Private(old.GetSpec()) && !takesOver {
-		return nil
+	for _, private := range d.privateBefore {
+		takesOver := site.ShareSite(private, spec) && !site.ShareSite(private, old.GetSpec())
+		if takesOver {
+			earlier = append(earlier, private)
+		}
 	}
-	return []loss{{store.NameOf(written) + ":allow", "it would admit every visitor, because the files no longer have x-skep.allow for its site; " +
-		"to keep the site private, add that key again"}}
+	for _, private := range earlier {
+		if !site.Private(spec) {
+			return []loss{{name, "it would admit every visitor, because the files no longer have x-skep.allow for its site; " +
+				"to keep the site private, add that key again"}}
+		}
+		if opened := site.OpenedRange(private, spec); opened != "" {
+			return []loss{{name, "it would admit every visitor, because x-skep.allow now has " + opened + "; " +
+				"to keep the site private, list only the ranges of your own networks"}}
+		}
+	}
+	return nil
 }
 
 // openedLists returns, by service name, a loss for each allow list of a user that the deployment lets a tunnel pass. If the list is that of

@@ -102,6 +102,19 @@ func TestRemovingAllowIsALoss(t *testing.T) {
 	expectNoLoss(t, planAs(t, f, skep.Rights_DEPLOY, ofProject(routed("app_other", "routers.r.rule=Host(`public`)"))))
 }
 
+func TestAllowingAllAddressesIsALoss(t *testing.T) {
+	t.Parallel()
+	f := besideProxy(t, api.PortConfig_HOST)
+	expectNoLoss(t, planAs(t, f, skep.Rights_DEPLOY, adminSite("app_web", "0.0.0.0/0")))
+	f.MustApply(stacktest.ServicePart(adminSite("app_web", lan)))
+	for written, named := range map[string]string{"0.0.0.0/0": "0.0.0.0/0", "::/0": "::/0", "192.168.1.0/0": "0.0.0.0/0"} {
+		expectLoss(t, planAs(t, f, skep.Rights_DEPLOY, adminSite("app_web", lan, written)), "app_web:allow", "now has "+named)
+		expectLoss(t, planAs(t, f, skep.Rights_DEPLOY, adminSite("app_renamed", written)), "app_renamed:allow", "now has "+named)
+	}
+	f.MustApply(stacktest.ServicePart(adminSite("app_web", "0.0.0.0/0")))
+	expectNoLoss(t, planAs(t, f, skep.Rights_DEPLOY, adminSite("app_web", "0.0.0.0/0", lan)))
+}
+
 func tunnelOptions() []string {
 	return []string{
 		"--entrypoints.tunnel.address=:8081", "--entrypoints.tunnel.http.middlewares=" + site.TunnelMiddleware,
