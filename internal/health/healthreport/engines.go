@@ -35,7 +35,7 @@ func (h *check) checkEngines() {
 			h.report(finding{
 				kind: problem.AddressMismatch, about: h.ofNode(id),
 				what: fmt.Sprintf("the Docker Engine of node %s uses an outdated address", name),
-				why:  mismatchCause(m),
+				why:  mismatchCause(m), next: mismatchRemedy(m, h.ofNode(id).name),
 			})
 		case m.EngineHangs() && isDown(m.Engine): // checkNodes names the cause
 		case m.EngineHangs():
@@ -105,6 +105,14 @@ func (h *check) isDownOverAddress(m pair.Machine) bool {
 
 func mismatchCause(m pair.Machine) string {
 	return m.Problem() + "; swarmd changes that by itself only while the engine runs no task"
+}
+
+// mismatchRemedy leaves out the restart of swarmd if that already runs with the new address.
+func mismatchRemedy(m pair.Machine, name string) string {
+	if !m.HasNewAddressFlag() {
+		return problem.AddressMismatch.Remedy(name)
+	}
+	return "on " + name + ", " + problem.RejoinEngine + "; if the flag is a mistake, correct /etc/default/swarmd and restart swarmd instead"
 }
 
 // awaitsAddress reports whether m has booted without an address, and has not got one since.

@@ -57,6 +57,31 @@ func missChange(w *world, admitted ...string) {
 	w.editNode("ad", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 }
 
+func TestNoPromotionIsAdvisedThatNATForbids(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ behindNAT, want string }{
+		"one network": {"", "promote a worker"},
+		"the worker":  {"ad", "run three managers: add a machine"},
+		"the manager": {"m1", "first connect the machines with a VPN"},
+	} {
+		w := newWorld(t)
+		w.managers(1)
+		w.run("remove node b; remove node m2; remove node m3")
+		w.pair("ad", "a", pair.Record{})
+		w.editNode("m1", func(n *api.Node) { n.Role, n.Spec.DesiredRole = api.NodeRole_MANAGER, api.NodeRole_MANAGER })
+		for _, id := range []string{"m1", "ad"} {
+			report := &skep.HostNetwork{NodeId: id, Wireguard: &skep.WireGuardReport{}}
+			if id == c.behindNAT {
+				report.Wireguard.LocalAddr = "172.31.5.4"
+			}
+			w.Do(t, func(tx *store.Tx) error { return collection.HostNetworks().Put(tx, report) })
+		}
+		if got := w.problemText(problem.OneManager.ID("")); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestOutdatedFirewallIsOnlyANoteWhileItsMachineIsDown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -10,7 +10,9 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/featuregate"
 	"skep/internal/health/problem"
+	"skep/internal/network/firewall"
 	"skep/internal/state"
+	"skep/internal/state/pair"
 )
 
 const (
@@ -145,9 +147,18 @@ func (h *check) checkSharedHosts() {
 	}
 }
 
-// promoteAdvice returns the advice for too few managers if there is a worker to promote, and otherwise "".
+// promoteAdvice returns the advice for too few managers, or "" if that is to add a machine.
 func (h *check) promoteAdvice() string {
-	if len(h.machines) <= len(h.managers) {
+	if h.Snapshot != nil && firewall.HasOnlyManagerBehindNAT(h.Snapshot) {
+		return "a manager behind 1:1 NAT must be the only one; to run three, first connect the machines with a VPN, and advertise those addresses"
+	}
+	canBePromoted := func(m pair.Machine) bool {
+		if h.isManager(m.Engine.GetId()) {
+			return false
+		}
+		return h.Snapshot == nil || firewall.CheckPromotion(h.Snapshot, m.Swarmd.GetId()) == nil
+	}
+	if !slices.ContainsFunc(h.machines, canBePromoted) {
 		return ""
 	}
 	return "run three managers: promote a worker with 'swarmctl node promote NODE', or " + problem.AddManager

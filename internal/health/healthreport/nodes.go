@@ -46,7 +46,7 @@ func (h *check) downNode(m pair.Machine) finding {
 		return h.withoutAddress(problem.NodeDown, m)
 	case !isDown(m.Swarmd) && m.AddressMismatch():
 		f.what = fmt.Sprintf("the Docker Engine of node %s is down", name)
-		f.why, f.next = "it uses an outdated address: "+mismatchCause(m), problem.AddressMismatch.Remedy(f.about.name)
+		f.why, f.next = "it uses an outdated address: "+mismatchCause(m), mismatchRemedy(m, f.about.name)
 	case m.EngineHangs():
 		f.what = fmt.Sprintf("the Docker Engine of node %s does not respond", name)
 		f.why, f.next = "dockerd runs, but sends no heartbeats and answers no request", problem.EngineHangs.Remedy(name)

@@ -146,6 +146,22 @@ func TestEngineThatIsDownOverItsAddressIsOneProblem(t *testing.T) {
 	}
 }
 
+func TestNewAddressFlagNeedsNoSecondRestart(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []problem.Kind{problem.AddressMismatch, problem.NodeDown} {
+		w := newWorld(t)
+		w.managers(1)
+		w.pair("ad", "a", pair.Record{Problem: "it joined as 10.0.1.1", ProblemCode: pair.ProblemNewFlag, AddressMismatch: true})
+		if kind == problem.NodeDown {
+			w.run("node a state=down")
+		}
+		got := w.problemText(kind.ID("a"))
+		if !strings.Contains(got, "on a, "+problem.RejoinEngine) || strings.Contains(got, "a minute later") {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
 func TestMachineWithoutAnAddressOnlyHasToWait(t *testing.T) {
 	t.Parallel()
 	for _, engineDown := range []bool{false, true} {

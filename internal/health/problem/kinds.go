@@ -137,6 +137,9 @@ const (
 	warning  = skep.Problem_WARNING
 	critical = skep.Problem_CRITICAL
 
+	// RejoinEngine is the advice for an engine whose containers keep it from changing its address.
+	RejoinEngine = "stop any container that you have attached to an overlay network yourself, and run " +
+		"'swarmd stop-containers /run/docker.sock --engine /run/docker.sock': swarmd joins the engine again as the same node, and its tasks return"
 	// AddManager is the advice for a swarm that has no worker to promote.
 	AddManager = "add a machine with 'swarmctl node add --manager ssh://USER@HOST'"
 
@@ -241,8 +244,7 @@ var declarations = [kindCount]declaration{
 	AddressMismatch: {
 		name: "address-mismatch", severity: critical, hides: []Kind{EngineProblem},
 		remedy: "on {name}, check the addresses in /etc/default/swarmd and run 'systemctl restart swarmd'; if the problem is " +
-			"still there a minute later, run 'swarmd stop-containers /run/docker.sock --engine /run/docker.sock' there and stop " +
-			"any other container on an overlay network: swarmd joins the engine again as the same node, and its tasks return",
+			"still there a minute later, " + RejoinEngine,
 	},
 	EngineProblem: {
 		name: "engine-problem", severity: warning, hides: []Kind{EngineNotJoined},

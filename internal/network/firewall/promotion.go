@@ -39,6 +39,13 @@ func CheckPromotion(s *store.Snapshot, swarmdID string) error {
 	return nil
 }
 
+// HasOnlyManagerBehindNAT reports whether the swarm has one manager, and that is behind 1:1 NAT. [CheckPromotion] then refuses
+// every machine.
+func HasOnlyManagerBehindNAT(s *store.Snapshot) bool {
+	managers := slices.DeleteFunc(Hosts(s), func(h Host) bool { return !Manages(h.Swarmd) })
+	return len(managers) == 1 && managers[0].advertisesOutsideAddr()
+}
+
 func (h Host) advertised() string { return h.Report.GetWireguard().GetSelf().GetAddr() }
 
 func (h Host) advertisesOutsideAddr() bool { return h.Report.GetWireguard().GetLocalAddr() != "" }

@@ -14,6 +14,8 @@ const (
 	ProblemHangs ProblemCode = "hangs"
 	// ProblemNoAddress means that the machine has booted without the address that its engine has joined with.
 	ProblemNoAddress ProblemCode = "no-address"
+	// ProblemNewFlag means that swarmd has started with another address in a flag than its engine has joined with.
+	ProblemNewFlag ProblemCode = "new-flag"
 )
 
 // Releases up to 0.13.0 report and store only the text. These words are theirs, and must not follow a change of today's
@@ -25,6 +27,9 @@ const (
 
 // BootedWithoutAddress reports whether [Machine.Problem] is of the kind [ProblemNoAddress].
 func (m Machine) BootedWithoutAddress() bool { return m.problemCode() == ProblemNoAddress }
+
+// HasNewAddressFlag reports whether [Machine.Problem] is of the kind [ProblemNewFlag].
+func (m Machine) HasNewAddressFlag() bool { return m.problemCode() == ProblemNewFlag }
 
 // problemCode returns the kind of [Machine.Problem], or "".
 func (m Machine) problemCode() ProblemCode {

@@ -29,8 +29,8 @@ type addressMismatchError struct {
 func (e addressMismatchError) Error() string { return e.reason }
 
 func flagMismatch(flag, configured, used string) error {
-	return addressMismatchError{reason: fmt.Sprintf("swarmd has %s %s, but its Docker Engine keeps using %s, the address that it joined with",
-		flag, configured, used)}
+	reason := fmt.Sprintf("swarmd has %s %s, but its Docker Engine keeps using %s, the address that it joined with", flag, configured, used)
+	return addressMismatchError{reason: reason, code: pair.ProblemNewFlag}
 }
 
 // checkAddresses compares the addresses of the engine with those of the machine, of the operator's flags and of

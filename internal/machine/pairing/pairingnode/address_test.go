@@ -64,6 +64,10 @@ func TestAddressMismatch(t *testing.T) {
 		if found != (c.reason != "") || !strings.Contains(mismatch.reason, c.reason) || mismatch.restartFirst != c.restartFirst {
 			t.Errorf("%s: got %+v, want %q and restartFirst %v", name, mismatch, c.reason, c.restartFirst)
 		}
+		namesFlag := strings.HasPrefix(c.reason, "--")
+		if (codeOfProblem(mismatch) == pair.ProblemNewFlag) != namesFlag {
+			t.Errorf("%s: got the code %q", name, mismatch.code)
+		}
 	}
 }
 
