@@ -123,7 +123,8 @@ func (s crashSeries) probation() time.Duration {
 }
 
 func (s crashSeries) String() string {
-	if completed(s.latest) {
+	// A program may also exit with status 0 when it is stopped for failing its health check.
+	if completed(s.latest) && !state.Unhealthy(s.latest) {
 		return fmt.Sprintf("it exited %d times in a row; for one-off work use 'swarmctl job run'", s.count)
 	}
 	return fmt.Sprintf("it failed %d times in a row", s.count)
