@@ -13,7 +13,10 @@ import (
 	"skep/examples/https"
 )
 
-const testTunnelID = "00000000-0000-4000-8000-000000000001"
+const (
+	testTunnelID = "00000000-0000-4000-8000-000000000001"
+	testDNSToken = "dns-secret-0123456789"
+)
 
 func testTunnelToken() string {
 	return base64.StdEncoding.EncodeToString([]byte(`{"a": "account", "s": "c2VjcmV0", "t": "` + testTunnelID + `"}`))
@@ -63,12 +66,12 @@ func TestProxyInitKeepsAnEditedFile(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		edited := https.Proxy() + "# mine\n"
 		s.write("compose.yaml", edited)
-		r := s.initProxy("cloudflared service install "+testTunnelToken()+"\ndns-secret\n", "--tunnel", "cloudflare", "--dns", "cloudflare")
+		r := s.initProxy("cloudflared service install "+testTunnelToken()+"\n"+testDNSToken+"\n", "--tunnel", "cloudflare", "--dns", "cloudflare")
 		r.expect(s.t, 1, "compose.yaml.new", "nothing was deployed")
 		s.expectFile("compose.yaml", edited)
 		s.expectFile("compose.yaml.new", https.Options{Tunnel: true, DNS: "cloudflare"}.File())
 		s.expectFile(https.TunnelTokenFile, testTunnelToken()+"\n")
-		s.expectFile(https.DNSTokenFile, "dns-secret\n")
+		s.expectFile(https.DNSTokenFile, testDNSToken+"\n")
 		if info, err := os.Stat(filepath.Join(s.dir, https.TunnelTokenFile)); err != nil || info.Mode().Perm() != 0o600 {
 			s.t.Errorf("got %v, %v", info, err)
 		}
@@ -93,12 +96,25 @@ networks: {proxy: {external: true}}`, "--compose")
 
 		// The sites are public already, also while the proxy is stopped.
 		s.ctl("stack", "stop", "proxy").expect(s.t, command.ExitOK)
-		s.initProxy("dns-secret", "--tunnel", "cloudflare", "--dns", "desec").expect(s.t, command.ExitOK)
+		s.initProxy(testDNSToken, "--tunnel", "cloudflare", "--dns", "desec").expect(s.t, command.ExitOK)
 		s.initProxy("", "--dns", "duckdns").expect(s.t, 1, "names the DNS provider desec")
 
 		s.write("plain.yml", strings.Replace(https.Proxy(), "- /var/run/docker.sock:/var/run/docker.sock", "", 1))
 		r = s.ctl("stack", "plan", "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "plain.yml"))
 		r.expect(s.t, 2, "no longer serves shop.test through a tunnel")
+	})
+}
+
+func TestProxyInitDeploysANewToken(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.initProxy(testTunnelToken()+"\n"+testDNSToken, "--tunnel", "cloudflare", "--dns", "desec").expect(s.t, command.ExitOK)
+		s.initProxy("", "--tunnel", "cloudflare", "--dns", "desec").expect(s.t, command.ExitOK, "Nothing to change")
+
+		next := base64.StdEncoding.EncodeToString([]byte(`{"s": "bmV4dA==", "t": "` + testTunnelID + `"}`))
+		s.initProxy(next, "--tunnel", "cloudflare").expect(s.t, command.ExitOK, "Updated service proxy_cloudflared")
+		s.expectFile(https.TunnelTokenFile, next+"\n")
+		s.initProxy(testDNSToken+"2", "--dns", "desec").expect(s.t, command.ExitOK, "Updated service proxy_traefik")
+		s.expectFile(https.DNSTokenFile, testDNSToken+"2\n")
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,11 @@ import (
 	"skep/model"
 )
 
-const proxyStack = "proxy"
+const (
+	proxyStack = "proxy"
+	// tunnelService is the client of the tunnel that 'proxy init' deploys.
+	tunnelService = proxyStack + "_cloudflared"
+)
 
 // tunnelRelease is the first whose managers give Traefik the routers of a tunnel.
 const tunnelRelease version.Release = 14
@@ -59,11 +64,13 @@ func NewProxyCommand(a *command.App) *cobra.Command {
 serves ports 80 and 443, with certificates from Let's Encrypt, or from the
 directory URL in $ACME_SERVER. With only --tunnel, it needs neither.
 
-The command asks for the tokens that FOLDER lacks, or reads them from standard
-input. It saves them there as tunnel-token and dns-token.
+The command asks for the tokens, or reads them from standard input, one on each
+line. It saves them in FOLDER as tunnel-token and dns-token. Empty input keeps
+the saved ones.
 
-To add --tunnel or --dns later, run the command again with the same folder. For
-any other change, edit the file and run 'swarmctl up' in that folder.`,
+To add --tunnel or --dns later, or to replace its token, run the command again
+with that option and the same folder. For any other change, edit the file and
+run 'swarmctl up' in that folder.`,
 		Example: "  swarmctl proxy init ~/proxy\n  swarmctl proxy init ~/proxy --tunnel cloudflare --dns cloudflare",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := flags.validate(); err != nil {
@@ -109,10 +116,6 @@ func initProxy(ctx context.Context, a *command.App, path string, flags proxyFlag
 		printProxySteps(a, folder)
 		return nil
 	}
-	if folder.options.Tunnel {
-		failure = fmt.Errorf("%w\nIf the tunnel has not connected, check the token in %s, and that the server can reach port 7844 at Cloudflare",
-			failure, escape.Argument(folder.pathOf(https.TunnelTokenFile)))
-	}
 	// A node without swarmd, or with an earlier one, does not say who has a port, so only the attempt finds that.
 	if deployed || !portTaken.MatchString(failure.Error()) {
 		return retryInFolder(failure, folder)
@@ -122,6 +125,16 @@ func initProxy(ctx context.Context, a *command.App, path string, flags proxyFlag
 	}
 	return errors.Join(errors.New("a program outside the swarm uses port 80 or 443, so the proxy was removed again\n"+
 		"Find it with 'ss -ltnp' on the manager, stop it, and run this command again"), folder.restore())
+}
+
+// tunnelAdvice returns the likely cause of a failed deploy whose first line names the tunnel's client, or else "".
+func tunnelAdvice(failure string) string {
+	cause, _, _ := strings.Cut(failure, "\n")
+	if !strings.Contains(cause, tunnelService) {
+		return ""
+	}
+	return "if the tunnel could not connect, check the token in the file " + https.TunnelTokenFile +
+		" of the proxy's folder, and that the server can reach port 7844 at Cloudflare"
 }
 
 func retryInFolder(failure error, folder *proxyFolder) error {
@@ -134,6 +147,9 @@ func printProxySteps(a *command.App, folder *proxyFolder) {
 		fmt.Fprintf(a.Err, "At Cloudflare, give the tunnel this route, with your own domain:\n"+
 			"  *.example.com  ->  %s\n"+
 			"The name * also needs a proxied CNAME record for %s.cfargotunnel.com.\n", https.TunnelOrigin, folder.tunnelID)
+	}
+	if folder.options.DNSTokenVariable() != "" {
+		fmt.Fprintf(a.Err, "The token in %s is not tested until a site needs a certificate.\n", escape.Argument(folder.pathOf(https.DNSTokenFile)))
 	}
 	fmt.Fprint(a.Err, "To serve a site, add this line to its service, and run 'swarmctl up':\n"+
 		"  x-skep: {site: shop.example.com, port: 8000}\n")

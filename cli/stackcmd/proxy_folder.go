@@ -74,7 +74,7 @@ func (f *proxyFolder) composeFiles() []string {
 	return files
 }
 
-// write writes the Compose file, and the tokens that the folder lacks. It never replaces a file that the user has edited.
+// write writes the Compose file, and the new tokens. It never replaces a file that the user has edited.
 func (f *proxyFolder) write(c *output.Console, flags proxyFlags) error {
 	files, _ := fs.Glob(os.DirFS(f.path), "*compose*.y*ml") // the pattern is valid
 	for _, name := range files {
@@ -83,7 +83,7 @@ func (f *proxyFolder) write(c *output.Console, flags proxyFlags) error {
 			return fmt.Errorf("%s exists: name another folder, or run 'swarmctl up' there if that is your proxy", f.pathOf(name))
 		}
 	}
-	tokens, err := f.missingTokens(c)
+	tokens, err := f.newTokens(c, flags)
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
@@ -96,6 +96,7 @@ func (f *proxyFolder) write(c *output.Console, flags proxyFlags) error {
 		if err := os.WriteFile(f.pathOf(name), []byte(token+"\n"), 0o600); err != nil {
 			return err
 		}
+		fmt.Fprintf(c.Err, "Saved the token as %s.\n", escape.Argument(f.pathOf(name)))
 	}
 	if !f.edited {
 		return os.WriteFile(f.pathOf(proxyFile), []byte(f.options.File()), 0o644)

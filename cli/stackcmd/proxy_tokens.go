@@ -2,6 +2,7 @@ package stackcmd
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/term"
@@ -18,76 +20,159 @@ import (
 	"skep/internal/sys/escape"
 )
 
-var tunnelIDForm = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+// tunnelTokenStart is how the token of a tunnel begins, because it is a JSON object in Base64.
+const tunnelTokenStart = "eyJ"
 
-// missingTokens asks for the tokens that the options need and the folder lacks, and returns them by file name.
-func (f *proxyFolder) missingTokens(c *output.Console) (map[string]string, error) {
+var (
+	tunnelIDForm = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+	// dnsTokenForm is narrow, so that stray input, such as the next line of a script, does not replace a working token.
+	dnsTokenForm = regexp.MustCompile(`^[\w.-]{20,}$`)
+	// assignment matches a variable or an option with its value. The padding of Base64 is no value.
+	assignment = regexp.MustCompile(`^[\w-]+=([^=].*)$`)
+)
+
+// proxyToken is a token that the proxy's options need.
+type proxyToken struct {
+	file, what string
+	// replaceable is set if the command takes a new token although the folder has one.
+	replaceable bool
+	// saved is the text of the file, and entered is the user's cleaned token. Either may be empty.
+	saved, entered string
+}
+
+// newTokens reads the tokens that the options need, and returns by file name those that differ from the folder's.
+func (f *proxyFolder) newTokens(c *output.Console, flags proxyFlags) (map[string]string, error) {
 	if f.options.DNS != "" && f.options.DNSTokenVariable() == "" {
 		if _, err := os.Stat(f.pathOf(https.DNSEnvFile)); err != nil {
 			return nil, fmt.Errorf("write the variables that Traefik's manual lists for the DNS provider %s into %s, as lines of NAME=value, "+
 				"and run this command again", f.options.DNS, f.pathOf(https.DNSEnvFile))
 		}
 	}
-	r := tokenReader{console: c, lines: bufio.NewScanner(c.In), folder: f, entered: map[string]string{}}
-	if f.options.Tunnel {
-		token, err := r.token(https.TunnelTokenFile, "the tunnel's token")
-		if err != nil {
+	tokens := f.neededTokens(flags)
+	var wanted []*proxyToken
+	for _, t := range tokens {
+		saved, err := os.ReadFile(f.pathOf(t.file))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if f.tunnelID = tunnelIDOf(token); f.tunnelID == "" {
-			return nil, fmt.Errorf("that is not the token of a tunnel: copy the text that begins with eyJ from the tunnel's page at Cloudflare, "+
-				"and enter it, or save only that as %s", f.pathOf(https.TunnelTokenFile))
+		if t.saved = strings.TrimSpace(string(saved)); t.saved == "" || t.replaceable {
+			wanted = append(wanted, t)
 		}
+	}
+	if err := enterTokens(c, wanted); err != nil {
+		return nil, err
+	}
+	changed := map[string]string{}
+	for _, t := range tokens {
+		if t.entered == "" && t.saved != "" {
+			fmt.Fprintf(c.Err, "Using %s in %s.\n", t.what, escape.Argument(f.pathOf(t.file)))
+		}
+		token := cmp.Or(t.entered, cleanToken(t.saved))
+		if err := f.checkToken(t, token); err != nil {
+			return nil, err
+		}
+		if t.file == https.TunnelTokenFile {
+			f.tunnelID = tunnelIDOf(token)
+		}
+		if token != t.saved {
+			changed[t.file] = token
+		}
+	}
+	return changed, nil
+}
+
+// neededTokens lets a flag replace only its own token. Without flags, the command is about the whole folder.
+func (f *proxyFolder) neededTokens(flags proxyFlags) (tokens []*proxyToken) {
+	if f.options.Tunnel {
+		tokens = append(tokens, &proxyToken{
+			file: https.TunnelTokenFile, what: "the tunnel's token", replaceable: flags.tunnel != "" || !flags.addsFeature(),
+		})
 	}
 	if f.options.DNSTokenVariable() != "" {
-		if _, err := r.token(https.DNSTokenFile, "the API token for DNS at "+f.options.DNS); err != nil {
-			return nil, err
-		}
+		tokens = append(tokens, &proxyToken{
+			file: https.DNSTokenFile, what: "the API token for DNS at " + f.options.DNS, replaceable: flags.dns != "" || !flags.addsFeature(),
+		})
 	}
-	return r.entered, nil
+	return tokens
 }
 
-// tokenReader reads tokens from a folder, or else from the user.
-type tokenReader struct {
-	console *output.Console
-	lines   *bufio.Scanner
-	folder  *proxyFolder
-	// entered holds the user's tokens by file name.
-	entered map[string]string
+func (f *proxyFolder) checkToken(t *proxyToken, token string) error {
+	path, isForTunnel := f.pathOf(t.file), t.file == https.TunnelTokenFile
+	switch {
+	case token == "":
+		return fmt.Errorf("%s is missing: enter it at the prompt, pass it on standard input, or save it as %s", t.what, path)
+	case isForTunnel && tunnelIDOf(token) == "":
+		return fmt.Errorf("that is not the token of a tunnel: copy the text that begins with %s from the tunnel's page at Cloudflare, "+
+			"and enter it, or save only that as %s", tunnelTokenStart, path)
+	case !isForTunnel && strings.HasPrefix(token, tunnelTokenStart):
+		return fmt.Errorf("that is the token of a tunnel, and not %s: create one that may read the zone and edit its records, "+
+			"and enter it, or save it as %s", t.what, path)
+	case !isForTunnel && !dnsTokenForm.MatchString(token):
+		return fmt.Errorf("that is not %s, which has 20 or more letters, digits, dots, hyphens and underscores: "+
+			"copy it again, and enter it, or save only that as %s", t.what, path)
+	}
+	return nil
 }
 
-func (r tokenReader) token(file, what string) (string, error) {
-	path := r.folder.pathOf(file)
-	saved, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	if token := strings.TrimSpace(string(saved)); token != "" {
-		fmt.Fprintf(r.console.Err, "Reading %s from %s.\n", what, escape.Argument(path))
-		return token, nil
-	}
-	line, err := r.ask(what)
-	if err != nil {
-		return "", fmt.Errorf("read %s: %w", what, err)
-	}
-	words := strings.Fields(line)
-	if len(words) == 0 {
-		return "", fmt.Errorf("%s is missing: enter it at the prompt, pass it on standard input, or save it as %s", what, path)
-	}
-	r.entered[file] = words[len(words)-1] // Cloudflare shows a tunnel's token at the end of a command
-	return r.entered[file], nil
-}
-
-func (r tokenReader) ask(what string) (string, error) {
-	in, isFile := r.console.In.(*os.File)
+// enterTokens asks for the tokens at a terminal, or else reads them from standard input.
+func enterTokens(c *output.Console, tokens []*proxyToken) error {
+	in, isFile := c.In.(*os.File)
 	if !isFile || !term.IsTerminal(int(in.Fd())) {
-		r.lines.Scan()
-		return r.lines.Text(), r.lines.Err()
+		return readTokenLines(c, tokens)
 	}
-	fmt.Fprintf(r.console.Err, "Enter %s: ", what)
-	typed, err := term.ReadPassword(int(in.Fd()))
-	fmt.Fprintln(r.console.Err)
-	return string(typed), err
+	for _, t := range tokens {
+		prompt := "Enter " + t.what
+		if t.saved != "" {
+			prompt += ", or nothing to keep the saved one"
+		}
+		fmt.Fprintf(c.Err, "%s: ", prompt)
+		typed, err := term.ReadPassword(int(in.Fd()))
+		fmt.Fprintln(c.Err)
+		if err != nil {
+			return fmt.Errorf("read %s: %w", t.what, err)
+		}
+		t.entered = cleanToken(string(typed))
+	}
+	return nil
+}
+
+// readTokenLines reads at most one line for each token. The form of a line tells which token it is, so any may be left out.
+func readTokenLines(c *output.Console, tokens []*proxyToken) error {
+	if len(tokens) == 0 {
+		return nil
+	}
+	fmt.Fprintln(c.Err, "Reading tokens from standard input.") // the input may be a pipe that stays open
+	lines := bufio.NewScanner(c.In)
+	for left := len(tokens); left > 0 && lines.Scan(); {
+		token := cleanToken(lines.Text())
+		if token == "" {
+			continue
+		}
+		fits := func(t *proxyToken) bool {
+			return (t.file == https.TunnelTokenFile) == strings.HasPrefix(token, tunnelTokenStart)
+		}
+		t := tokens[max(0, slices.IndexFunc(tokens, fits))] // checkToken explains a line that fits none
+		if t.entered != "" {
+			return fmt.Errorf("two lines of standard input look like %s: pass each token once, and note that only a tunnel's begins with %s",
+				t.what, tunnelTokenStart)
+		}
+		t.entered = token
+		left--
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("read tokens from standard input: %w", err)
+	}
+	return nil
+}
+
+// cleanToken returns the token in what a user has pasted: the end of a command, as Cloudflare shows it, or the value of a
+// variable, with or without quotes.
+func cleanToken(text string) string {
+	words := strings.Fields(strings.NewReplacer(`"`, "", "'", "").Replace(text))
+	if len(words) == 0 {
+		return ""
+	}
+	return assignment.ReplaceAllString(words[len(words)-1], "$1")
 }
 
 // tunnelIDOf returns the ID in the token of a tunnel of Cloudflare, or "" for any other text.

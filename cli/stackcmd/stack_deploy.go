@@ -1,6 +1,7 @@
 package stackcmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -143,17 +144,17 @@ func (d *deployer) deploy(ctx context.Context, p *deployclient.Planned, running 
 	w.omissions = deployOmissions(p)
 	w.selected = p.Targets
 	w.everyday, w.commandBegan = running.everyday, running.began
-	return d.withBuildAdvice(p, w.submitAndFollow(ctx, submission, running, history))
+	return d.withAdvice(p, w.submitAndFollow(ctx, submission, running, history))
 }
 
-// withBuildAdvice names --build if a deploy has failed over an image that it could have built.
-func (d *deployer) withBuildAdvice(p *deployclient.Planned, err error) error {
+// withAdvice puts a likely remedy before the failure of a deploy: --build for an image that it could have built, or a tunnel's token.
+func (d *deployer) withAdvice(p *deployclient.Planned, err error) error {
 	status := command.ExitStatus(err)
 	if status != command.ExitFailed && status != command.ExitTimeout {
 		return err
 	}
 	text := d.Conn.ErrorText(err)
-	if advice := p.BuildAdvice(text); advice != "" {
+	if advice := cmp.Or(p.BuildAdvice(text), tunnelAdvice(text)); advice != "" {
 		return command.Exitf(status, "%s\n%s", advice, text)
 	}
 	return err

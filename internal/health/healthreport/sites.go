@@ -302,6 +302,9 @@ func (c siteCheck) checkSiteCertificates() {
 	}
 	if c.proxies[0].UsesOnlyDNSChallenge() {
 		remedy = "check that the proxy's token may edit the name's DNS records"
+		if !c.restricted {
+			remedy += " (to replace the token, edit its file in the proxy's folder, usually dns-token or dns.env, and run 'swarmctl up' there)"
+		}
 	}
 	f.next = c.proxyLogs() + "; " + remedy + "; " + c.orderAgain()
 	c.report(f)

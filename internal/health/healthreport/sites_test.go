@@ -174,6 +174,8 @@ func TestCertificateRemedyFitsTheProxy(t *testing.T) {
 	}{
 		{late, "httpchallenge.entrypoint=http", false, `turn off "Always Use HTTPS"`, "token"},
 		{late, "dnschallenge.provider=cloudflare", false, "token", "80"},
+		{late, "dnschallenge.provider=cloudflare", false, "dns-token or dns.env, and run 'swarmctl up'", "80"},
+		{late, "dnschallenge.provider=cloudflare", true, "token", "swarmctl"},
 		{staging, "storage=/c/acme.json", false, "'swarmctl service exec proxy -- rm /c/acme.json && swarmctl service restart proxy'", "caserver"},
 		{staging, "caserver=https://acme-staging-v02.example/directory", false, "remove any staging caserver", "ports"},
 		{staging, "storage=/c/acme.json", true, "shows an admin", "acme.json"},

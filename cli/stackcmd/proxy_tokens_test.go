@@ -1,0 +1,76 @@
+package stackcmd
+
+import (
+	"encoding/base64"
+	"io"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	"skep/cli/command"
+	"skep/cli/output"
+	"skep/examples/https"
+)
+
+func TestNewTokens(t *testing.T) {
+	t.Parallel()
+	tunnelToken := func(account string) string {
+		return base64.StdEncoding.EncodeToString([]byte(`{"a":"` + account + `","s":"c2VjcmV0","t":"00000000-0000-4000-8000-000000000001"}`))
+	}
+	const oldDNS, dns = "old-0123456789_abcdefgh", "new-0123456789_abcdefgh"
+	oldTunnel, tunnel := tunnelToken("old"), tunnelToken("ab")
+	forTunnel, forDNS, forBoth := proxyFlags{tunnel: "cloudflare"}, proxyFlags{dns: "desec"}, proxyFlags{tunnel: "cloudflare", dns: "desec"}
+	newTunnel, newDNS := map[string]string{https.TunnelTokenFile: tunnel}, map[string]string{https.DNSTokenFile: dns}
+	for _, c := range []struct {
+		flags   proxyFlags
+		in      string
+		want    map[string]string
+		refusal string
+	}{
+		{flags: forBoth},
+		{flags: forBoth, in: "\n \n"},
+		{flags: forBoth, in: oldTunnel + "\n" + oldDNS},
+		{flags: forTunnel, in: tunnel, want: newTunnel},
+		{flags: forTunnel, in: "\ncloudflared service install " + tunnel + "\r\n", want: newTunnel},
+		{flags: forTunnel, in: "TUNNEL_TOKEN='" + tunnel + "'", want: newTunnel},
+		{flags: forTunnel, in: "cloudflared tunnel run --token=" + tunnel, want: newTunnel},
+		{in: tunnel, want: newTunnel},
+		{flags: forBoth, in: tunnel, want: newTunnel},
+		{flags: forBoth, in: dns, want: newDNS},
+		{flags: forBoth, in: dns + "\n" + tunnel, want: map[string]string{https.TunnelTokenFile: tunnel, https.DNSTokenFile: dns}},
+		{flags: forDNS, in: `"` + dns + `"`, want: newDNS},
+		{flags: forDNS, in: "DESEC_TOKEN=" + dns, want: newDNS},
+		{flags: forDNS, in: `export DESEC_TOKEN="` + dns + `"`, want: newDNS},
+		{flags: forDNS, in: tunnel, refusal: "that is the token of a tunnel"},
+		{flags: forDNS, in: "DESEC_TOKEN=", refusal: "not the API token"},
+		{flags: forDNS, in: "cd /home/someone/projects/shop", refusal: "not the API token"},
+		{flags: forTunnel, in: dns, refusal: "not the token of a tunnel"},
+		{flags: forBoth, in: tunnel[:40], refusal: "not the token of a tunnel"},
+		{flags: forBoth, in: tunnel[1:] + "\n" + dns, refusal: "two lines"},
+	} {
+		folder := &proxyFolder{path: t.TempDir(), options: https.Options{Tunnel: true, DNS: "desec"}}
+		for file, token := range map[string]string{https.TunnelTokenFile: oldTunnel, https.DNSTokenFile: oldDNS} {
+			if err := os.WriteFile(folder.pathOf(file), []byte(token+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a := command.NewApp(output.Streams{In: strings.NewReader(c.in), Out: io.Discard, Err: io.Discard}, &command.Connection{})
+		got, err := folder.newTokens(a.Console, c.flags)
+		if !maps.Equal(got, c.want) || (err != nil) != (c.refusal != "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%+v: got %v, %v", c, got, err)
+		}
+	}
+}
+
+func TestTunnelAdviceNeedsAFailureOfTheTunnel(t *testing.T) {
+	t.Parallel()
+	for failure, want := range map[string]bool{
+		"service proxy_cloudflared failed to converge":                             true,
+		"service proxy_traefik failed to converge\nNot started: proxy_cloudflared": false,
+	} {
+		if got := tunnelAdvice(failure); strings.Contains(got, https.TunnelTokenFile) != want {
+			t.Errorf("%q: got %q", failure, got)
+		}
+	}
+}
