@@ -34,6 +34,8 @@ const tunnelRelease version.Release = 14
 
 var (
 	dnsProviderName = regexp.MustCompile(`^[a-z0-9]+$`)
+	// namesTunnelService does not match the service of another stack whose name ends in proxyStack.
+	namesTunnelService = regexp.MustCompile(`(^|\s)` + tunnelService + `\b`)
 	// portTaken matches Docker's errors for a port that a program or another container has.
 	portTaken = regexp.MustCompile(`address already in use|port is already allocated`)
 )
@@ -66,7 +68,7 @@ directory URL in $ACME_SERVER. With only --tunnel, it needs neither.
 
 The command asks for the tokens, or reads them from standard input, one on each
 line. It saves them in FOLDER as tunnel-token and dns-token. Empty input keeps
-the saved ones.
+the saved ones, and so does a pipe.
 
 To add --tunnel or --dns later, or to replace its token, run the command again
 with that option and the same folder. For any other change, edit the file and
@@ -130,7 +132,7 @@ func initProxy(ctx context.Context, a *command.App, path string, flags proxyFlag
 // tunnelAdvice returns the likely cause of a failed deploy whose first line names the tunnel's client, or else "".
 func tunnelAdvice(failure string) string {
 	cause, _, _ := strings.Cut(failure, "\n")
-	if !strings.Contains(cause, tunnelService) {
+	if !namesTunnelService.MatchString(cause) {
 		return ""
 	}
 	return "if the tunnel could not connect, check the token in the file " + https.TunnelTokenFile +

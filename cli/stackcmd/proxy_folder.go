@@ -34,6 +34,8 @@ type proxyFolder struct {
 	// isNew is set if write has created the folder.
 	isNew    bool
 	tunnelID string
+	// replaced has the tokens whose files write has changed.
+	replaced []*proxyToken
 }
 
 // openProxyFolder reads a folder, which need not exist. The file keeps $ACME_SERVER, so that a later deploy without the
@@ -109,8 +111,16 @@ func (f *proxyFolder) write(c *output.Console, flags proxyFlags) error {
 		f.pathOf(proxyFile), f.pathOf(proxyProposal), proxyFile, escape.Argument(f.path))
 }
 
-// restore takes back the Compose file. The tokens stay, so that the next attempt need not ask for them.
+// restore takes back the Compose file and the replaced tokens. First tokens stay, so that the next attempt need not ask for them.
 func (f *proxyFolder) restore() error {
+	for _, t := range f.replaced {
+		if t.saved == "" {
+			continue
+		}
+		if err := os.WriteFile(f.pathOf(t.file), []byte(t.saved+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
 	if f.hasFile() {
 		return os.WriteFile(f.pathOf(proxyFile), f.previous, 0o644)
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"regexp"
@@ -50,12 +51,15 @@ func (f *proxyFolder) newTokens(c *output.Console, flags proxyFlags) (map[string
 	}
 	tokens := f.neededTokens(flags)
 	var wanted []*proxyToken
+	// A pipe may stay open, or hold the rest of a script.
+	mayReplace := !isPipe(c.In)
 	for _, t := range tokens {
 		saved, err := os.ReadFile(f.pathOf(t.file))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if t.saved = strings.TrimSpace(string(saved)); t.saved == "" || t.replaceable {
+		t.saved = strings.TrimSpace(string(saved))
+		if t.saved == "" || t.replaceable && mayReplace {
 			wanted = append(wanted, t)
 		}
 	}
@@ -65,7 +69,7 @@ func (f *proxyFolder) newTokens(c *output.Console, flags proxyFlags) (map[string
 	changed := map[string]string{}
 	for _, t := range tokens {
 		if t.entered == "" && t.saved != "" {
-			fmt.Fprintf(c.Err, "Using %s in %s.\n", t.what, escape.Argument(f.pathOf(t.file)))
+			fmt.Fprintf(c.Err, "Keeping %s in %s. To replace it, edit that file and run 'swarmctl up' in its folder.\n", t.what, escape.Argument(f.pathOf(t.file)))
 		}
 		token := cmp.Or(t.entered, cleanToken(t.saved))
 		if err := f.checkToken(t, token); err != nil {
@@ -76,9 +80,19 @@ func (f *proxyFolder) newTokens(c *output.Console, flags proxyFlags) (map[string
 		}
 		if token != t.saved {
 			changed[t.file] = token
+			f.replaced = append(f.replaced, t)
 		}
 	}
 	return changed, nil
+}
+
+func isPipe(in io.Reader) bool {
+	file, isFile := in.(*os.File)
+	if !isFile {
+		return false
+	}
+	info, err := file.Stat()
+	return err != nil || info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
 }
 
 // neededTokens lets a flag replace only its own token. Without flags, the command is about the whole folder.

@@ -2,6 +2,7 @@ package stackcmd
 
 import (
 	"encoding/base64"
+	"errors"
 	"io"
 	"maps"
 	"os"
@@ -67,10 +68,38 @@ func TestTunnelAdviceNeedsAFailureOfTheTunnel(t *testing.T) {
 	t.Parallel()
 	for failure, want := range map[string]bool{
 		"service proxy_cloudflared failed to converge":                             true,
+		"service reverse-proxy_cloudflared failed to converge":                     false,
 		"service proxy_traefik failed to converge\nNot started: proxy_cloudflared": false,
 	} {
 		if got := tunnelAdvice(failure); strings.Contains(got, https.TunnelTokenFile) != want {
 			t.Errorf("%q: got %q", failure, got)
 		}
+	}
+}
+
+func TestSavedTokenSurvivesAPipeAndARefusal(t *testing.T) {
+	t.Parallel()
+	const saved, next = "old-0123456789_abcdefgh\n", "new-0123456789_abcdefgh\n"
+	openPipe, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = errors.Join(openPipe.Close(), writer.Close()) })
+	if _, err := writer.WriteString("swarmctl up -f docker-compose.prod.yml\n"); err != nil {
+		t.Fatal(err)
+	}
+	for in, written := range map[io.Reader]string{openPipe: saved, strings.NewReader(next): next} {
+		folder := &proxyFolder{path: t.TempDir(), options: https.Options{DNS: "desec"}}
+		path := folder.pathOf(https.DNSTokenFile)
+		expect := func(err error, want string) {
+			t.Helper()
+			if got, _ := os.ReadFile(path); err != nil || string(got) != want {
+				t.Errorf("%T: got %q, %v, want %q", in, got, err, want)
+			}
+		}
+		expect(os.WriteFile(path, []byte(saved), 0o600), saved)
+		a := command.NewApp(output.Streams{In: in, Out: io.Discard, Err: io.Discard}, &command.Connection{})
+		expect(folder.write(a.Console, proxyFlags{dns: "desec"}), written)
+		expect(folder.restore(), saved)
 	}
 }
