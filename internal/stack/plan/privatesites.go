@@ -36,8 +36,10 @@ func checkPrivateSites(caller *rights.Caller, r *apply.Request, p *Prediction) {
 		comesFromFiles := p.services[name] != nil && !r.Options.Rollback && !r.Options.Unattended
 		leak := site.LeakOf(p.After, svc)
 		isNewLeak := leak != nil && site.Private(old.GetSpec()) && site.LeakOf(p.Before, old) == nil
-		bringsItsLeakBack := leak != nil && old == nil && r.Options.Rollback && leak.Through.GetId() == svc.GetId()
-		isNewLeak = isNewLeak || bringsItsLeakBack
+		becomesPrivateAgain := r.Options.Rollback && !site.Private(old.GetSpec())
+		if leak != nil && becomesPrivateAgain {
+			isNewLeak = p.services[store.NameOf(leak.Through)] != nil // the revision itself has the leak
+		}
 		if leak != nil && (comesFromFiles || isNewLeak) {
 			p.noteRefusedLeak(leak)
 		}

@@ -76,6 +76,8 @@ func TestAllowIsRefusedWhereItWouldNotHold(t *testing.T) {
 
 	afterRemoval := besideProxy(t, api.PortConfig_HOST)
 	stacktest.ExpectRefusal(t, planRollback(t, afterRemoval, published), "a rollback keeps x-skep.allow")
+	afterRemoval.MustApply(stacktest.ServicePart(adminSite("app_web")))
+	stacktest.ExpectRefusal(t, planRollback(t, afterRemoval, published), "a rollback keeps x-skep.allow")
 }
 
 func TestProxyMayNotOpenThePrivateSiteOfAnotherStack(t *testing.T) {
