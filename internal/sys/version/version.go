@@ -3,7 +3,7 @@ package version
 import "runtime/debug"
 
 // Number is the release number. The Makefile reads it from this line.
-const Number = "0.13.0"
+const Number = "0.14.0"
 
 // commit is set by the Makefile with -ldflags -X.
 var commit = ""
