@@ -89,6 +89,9 @@ func (s *stackSwarm) write(name, content string) {
 }
 
 func (s *stackSwarm) ctl(args ...string) result {
+	// A real command takes time to start. With equal timestamps, a failure that the previous command has reported would
+	// count against the update that this one resumes.
+	s.Wait(time.Microsecond)
 	var out, errs bytes.Buffer
 	a := command.NewApp(output.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, &command.Connection{GRPC: s.Machine(s.via).Socket()})
 	code := run(s.t.Context(), a, args)
