@@ -35,18 +35,18 @@ func checkPrivateSites(caller *rights.Caller, r *apply.Request, p *Prediction) {
 		old, _ := p.Before.Services.Named(name)
 		comesFromFiles := p.services[name] != nil && !r.Options.Rollback && !r.Options.Unattended
 		leak := site.LeakOf(p.After, svc)
-		isNewLeak := leak != nil && site.Private(old.GetSpec()) && site.LeakOf(p.Before, old) == nil
-		becomesPrivateAgain := r.Options.Rollback && !site.Private(old.GetSpec())
-		if leak != nil && becomesPrivateAgain {
-			isNewLeak = p.services[store.NameOf(leak.Through)] != nil // the revision itself has the leak
-		}
+		wasPrivate := site.Private(old.GetSpec())
+		wasClosed := wasPrivate && site.LeakOf(p.Before, old) == nil
+		isBroughtBack := r.Options.Rollback && !wasPrivate && !site.ShareSite(svc.GetSpec(), old.GetSpec())
+		isNewLeak := leak != nil && (wasClosed || isBroughtBack)
+		revisionHasLeak := isNewLeak && r.Options.Rollback && p.services[store.NameOf(leak.Through)] != nil
 		if leak != nil && (comesFromFiles || isNewLeak) {
 			p.noteRefusedLeak(leak)
 		}
 		switch {
 		case leak == nil && comesFromFiles:
 			refused[name] = site.WhyNotServedPrivately(p.After, svc)
-		case isNewLeak && r.Options.Rollback && p.services[name] != nil:
+		case revisionHasLeak && p.services[name] != nil:
 			refused[name] = "a rollback keeps x-skep.allow, but in this revision " + leak.Cause + "; choose another revision, or deploy its files with 'swarmctl up'"
 		case comesFromFiles, isNewLeak && p.services[name] != nil:
 			refused[name] = leak.Cause + "; " + leak.Remedy

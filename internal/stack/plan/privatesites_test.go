@@ -76,8 +76,14 @@ func TestAllowIsRefusedWhereItWouldNotHold(t *testing.T) {
 
 	afterRemoval := besideProxy(t, api.PortConfig_HOST)
 	stacktest.ExpectRefusal(t, planRollback(t, afterRemoval, published), "a rollback keeps x-skep.allow")
-	afterRemoval.MustApply(stacktest.ServicePart(adminSite("app_web")))
+	stacktest.ExpectRefusal(t, planRollback(t, besideProxy(t, api.PortConfig_INGRESS), private()), "routing mesh")
+	afterRemoval.MustApply(stacktest.ServicePart(ofProject(routed("app_web", "routers.r.rule=Host(`public`)"))))
 	stacktest.ExpectRefusal(t, planRollback(t, afterRemoval, published), "a rollback keeps x-skep.allow")
+
+	afterRemoval.MustApply(stacktest.ServicePart(adminSite("app_web")))
+	if plan := planRollback(t, afterRemoval, published); len(plan.Problems) > 0 {
+		t.Errorf("an undo may not give a public site its list back: %v", plan.Problems)
+	}
 }
 
 func TestProxyMayNotOpenThePrivateSiteOfAnotherStack(t *testing.T) {
