@@ -107,11 +107,11 @@ func initProxy(ctx context.Context, a *command.App, path string, flags proxyFlag
 	planned, running, err := d.planProxy(ctx, folder.composeFiles(), flags.acceptedLosses)
 	switch {
 	case err != nil && deployclient.IsPortRefusal(err):
-		return errors.Join(fmt.Errorf("%w\nThe proxy needs ports 80 and 443: free them, and run this command again", err), folder.restore())
+		return errors.Join(fmt.Errorf("%w\nThe proxy needs ports 80 and 443: free them, and run this command again", err), folder.restore(a.Console))
 	case err != nil:
 		return retryInFolder(err, folder)
 	case len(planned.Plan.Losses) > 0:
-		return errors.Join(refuseLosses(a, planned.Plan), folder.restore())
+		return errors.Join(refuseLosses(a, planned.Plan), folder.restore(a.Console))
 	}
 	failure := d.deploy(ctx, planned, running)
 	if failure == nil {
@@ -126,7 +126,7 @@ func initProxy(ctx context.Context, a *command.App, path string, flags proxyFlag
 		return errors.Join(failure, err)
 	}
 	return errors.Join(errors.New("a program outside the swarm uses port 80 or 443, so the proxy was removed again\n"+
-		"Find it with 'ss -ltnp' on the manager, stop it, and run this command again"), folder.restore())
+		"Find it with 'ss -ltnp' on the manager, stop it, and run this command again"), folder.restore(a.Console))
 }
 
 // tunnelAdvice returns the likely cause of a failed deploy whose first line names the tunnel's client, or else "".

@@ -112,7 +112,7 @@ func (f *proxyFolder) write(c *output.Console, flags proxyFlags) error {
 }
 
 // restore takes back the Compose file and the replaced tokens. First tokens stay, so that the next attempt need not ask for them.
-func (f *proxyFolder) restore() error {
+func (f *proxyFolder) restore(c *output.Console) error {
 	for _, t := range f.replaced {
 		if t.saved == "" {
 			continue
@@ -120,6 +120,7 @@ func (f *proxyFolder) restore() error {
 		if err := os.WriteFile(f.pathOf(t.file), []byte(t.saved+"\n"), 0o600); err != nil {
 			return err
 		}
+		fmt.Fprintf(c.Err, "The earlier token is back in %s. Enter the new one again at the next attempt.\n", escape.Argument(f.pathOf(t.file)))
 	}
 	if f.hasFile() {
 		return os.WriteFile(f.pathOf(proxyFile), f.previous, 0o644)

@@ -50,7 +50,7 @@ func (f *proxyFolder) newTokens(c *output.Console, flags proxyFlags) (map[string
 		}
 	}
 	tokens := f.neededTokens(flags)
-	var wanted []*proxyToken
+	var wanted, ignored []*proxyToken
 	// A pipe may stay open, or hold the rest of a script.
 	mayReplace := !isPipe(c.In)
 	for _, t := range tokens {
@@ -61,9 +61,11 @@ func (f *proxyFolder) newTokens(c *output.Console, flags proxyFlags) (map[string
 		t.saved = strings.TrimSpace(string(saved))
 		if t.saved == "" || t.replaceable && mayReplace {
 			wanted = append(wanted, t)
+		} else if t.replaceable {
+			ignored = append(ignored, t)
 		}
 	}
-	if err := enterTokens(c, wanted); err != nil {
+	if err := enterTokens(c, wanted, ignored); err != nil {
 		return nil, err
 	}
 	changed := map[string]string{}
@@ -129,10 +131,10 @@ func (f *proxyFolder) checkToken(t *proxyToken, token string) error {
 }
 
 // enterTokens asks for the tokens at a terminal, or else reads them from standard input.
-func enterTokens(c *output.Console, tokens []*proxyToken) error {
+func enterTokens(c *output.Console, tokens, ignored []*proxyToken) error {
 	in, isFile := c.In.(*os.File)
 	if !isFile || !term.IsTerminal(int(in.Fd())) {
-		return readTokenLines(c, tokens)
+		return readTokenLines(c, tokens, ignored)
 	}
 	for _, t := range tokens {
 		prompt := "Enter " + t.what
@@ -151,7 +153,8 @@ func enterTokens(c *output.Console, tokens []*proxyToken) error {
 }
 
 // readTokenLines reads at most one line for each token. The form of a line tells which token it is, so any may be left out.
-func readTokenLines(c *output.Console, tokens []*proxyToken) error {
+// It skips the lines that look like an ignored token.
+func readTokenLines(c *output.Console, tokens, ignored []*proxyToken) error {
 	if len(tokens) == 0 {
 		return nil
 	}
@@ -159,11 +162,11 @@ func readTokenLines(c *output.Console, tokens []*proxyToken) error {
 	lines := bufio.NewScanner(c.In)
 	for left := len(tokens); left > 0 && lines.Scan(); {
 		token := cleanToken(lines.Text())
-		if token == "" {
-			continue
-		}
 		fits := func(t *proxyToken) bool {
 			return (t.file == https.TunnelTokenFile) == strings.HasPrefix(token, tunnelTokenStart)
+		}
+		if token == "" || slices.ContainsFunc(ignored, fits) {
+			continue
 		}
 		t := tokens[max(0, slices.IndexFunc(tokens, fits))] // checkToken explains a line that fits none
 		if t.entered != "" {

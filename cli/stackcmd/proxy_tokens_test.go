@@ -100,6 +100,27 @@ func TestSavedTokenSurvivesAPipeAndARefusal(t *testing.T) {
 		expect(os.WriteFile(path, []byte(saved), 0o600), saved)
 		a := command.NewApp(output.Streams{In: in, Out: io.Discard, Err: io.Discard}, &command.Connection{})
 		expect(folder.write(a.Console, proxyFlags{dns: "desec"}), written)
-		expect(folder.restore(), saved)
+		expect(folder.restore(a.Console), saved)
+	}
+}
+
+func TestPipeWithBothTokensAddsTheMissingOne(t *testing.T) {
+	t.Parallel()
+	const dns = "new-0123456789_abcdefgh"
+	tunnel := base64.StdEncoding.EncodeToString([]byte(`{"a":"ab","s":"c2VjcmV0","t":"00000000-0000-4000-8000-000000000001"}`))
+	folder := &proxyFolder{path: t.TempDir(), options: https.Options{Tunnel: true, DNS: "desec"}}
+	pipe, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = errors.Join(pipe.Close(), writer.Close()) })
+	_, err = writer.WriteString(tunnel + "\n" + dns + "\n")
+	if err := errors.Join(err, os.WriteFile(folder.pathOf(https.TunnelTokenFile), []byte(tunnel+"\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	a := command.NewApp(output.Streams{In: pipe, Out: io.Discard, Err: io.Discard}, &command.Connection{})
+	got, err := folder.newTokens(a.Console, proxyFlags{tunnel: "cloudflare", dns: "desec"})
+	if want := map[string]string{https.DNSTokenFile: dns}; err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }
