@@ -18,7 +18,7 @@ type runRow struct {
 	Number            uint64
 	Result            badge
 	Time, Took, Error string
-	OnRequest         bool
+	OnRequest, Past   bool
 	// Repeats replaces an error that the page has already stated.
 	Repeats link
 	// Task is the run's last task.
@@ -34,6 +34,7 @@ func newJobSchedule(j *skep.JobSchedule, redactor redactor) *jobSchedule {
 		row := runRow{
 			Result: runBadge(run), Time: timestamp(cmp.Or(run.StartedAt, run.ScheduledAt).AsTime()),
 			Took: schedule.TookText(run), Error: redactor.message(run.Error), OnRequest: run.ScheduledAt == nil,
+			Past: run.Result != skep.JobRun_RUNNING,
 		}
 		if run.StartedAt != nil {
 			row.Number = run.Number
