@@ -3,7 +3,6 @@ package overlays
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/network"
 
+	"skep/internal/engine/engineclient"
 	"skep/internal/sys/mounttable"
 	"skep/rpc/unixsocket"
 )
@@ -33,7 +33,7 @@ func shortID(n network.Summary) string { return fmt.Sprintf("%.9s", n.ID) }
 // mountedNamespaces returns the paths of the namespaces that the engine at socket sees. It reads them through the process
 // that listens there, because an engine can have mounts of its own, as in a snap.
 func mountedNamespaces(ctx context.Context, socket string) ([]string, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	conn, err := engineclient.Dial(ctx, socket)
 	if err != nil {
 		return nil, err
 	}
