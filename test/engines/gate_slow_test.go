@@ -28,7 +28,7 @@ func startWaitingAuthor(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: waiting-author VERSION")
 	}
-	a := &author{visitor: newVisitor(ts, ts.Getenv("ADDRESS1"), "https://notes.example/", `release (\w+)`, notesTimeout)}
+	a := newAuthor(ts, `release (\w+)`, notesTimeout)
 	a.browse = func(ctx context.Context) (version string, _ error) {
 		var failures [3]error
 		var requests sync.WaitGroup

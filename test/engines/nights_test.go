@@ -47,7 +47,7 @@ func postNotes(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: post-notes VERSION")
 	}
-	a := &author{visitor: newVisitor(ts, ts.Getenv("ADDRESS1"), "https://notes.example/", "", heldVisitTimeout)}
+	a := newAuthor(ts, "", heldVisitTimeout)
 	a.browse = a.post
 	a.start(ts, appPace)
 	site := ts.Value(appSiteKey{}).(*appSite)

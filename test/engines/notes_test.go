@@ -33,12 +33,20 @@ type author struct {
 	switches     map[[2]string]bool // the versions of a page and of the server that lacked its asset
 }
 
+// newAuthor returns an author who uses HTTP/2, as browsers do. With HTTP/1.1, a Traefik that is short of CPU time sometimes
+// cuts off the answer to a POST, also without Skep (https://go.dev/issue/40747).
+func newAuthor(ts *testscript.TestScript, page string, timeout time.Duration) *author {
+	v := newVisitor(ts, ts.Getenv("ADDRESS1"), "https://notes.example/", page, timeout)
+	v.client.Transport.(*http.Transport).ForceAttemptHTTP2 = true
+	return &author{visitor: v}
+}
+
 // writeNotes implements "write-notes VERSION", which starts an author as the script's visitor.
 func writeNotes(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: write-notes VERSION")
 	}
-	a := &author{visitor: newVisitor(ts, ts.Getenv("ADDRESS1"), "https://notes.example/", `release (\w+)`, notesTimeout)}
+	a := newAuthor(ts, `release (\w+)`, notesTimeout)
 	a.switches = map[[2]string]bool{}
 	a.browse = a.use
 	a.start(ts, appPace)
