@@ -10,12 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lowerThread gives the children of this thread the lowest priority within swarmd's cgroup. Like [lowerProcess], it
-// ignores failures, which are no reason to do without a backup.
-func lowerThread() {
-	const niceness, ioWhoProcess, ioBestEffortLowest = 19, 1, 2<<13 | 7
-	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), niceness)
-	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, ioWhoProcess, uintptr(unix.Gettid()), ioBestEffortLowest)
+// lowerGroup gives a process group the lowest priority within swarmd's cgroup. Like [lowerProcess], it ignores
+// failures, which are no reason to do without a backup.
+//
+// The group must not inherit that priority from a thread of swarmd. On a busy machine such a thread waits seconds for
+// its turn, and the garbage collector makes all others wait for it, which costs a leader its role.
+func lowerGroup(id int) {
+	const niceness, ioWhoGroup, ioBestEffortLowest = 19, 2, 2<<13 | 7
+	_ = unix.Setpriority(unix.PRIO_PGRP, id, niceness)
+	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, ioWhoGroup, uintptr(id), ioBestEffortLowest)
 }
 
 // lowerProcess has systemd move a process to a scope with a tenth of a container's share of CPU and disk. Niceness

@@ -163,6 +163,7 @@ func (r Repository) runOnce(ctx context.Context, c call) error {
 		work.pid.Store(int64(cmd.Process.Pid))
 		oomscore.Unprotect(cmd.Process.Pid)
 		if !c.urgent {
+			lowerGroup(cmd.Process.Pid)
 			lowerProcess(running, cmd.Process.Pid)
 		}
 		return cmd.Wait()
@@ -249,9 +250,6 @@ func onOwnThread(f func() error) error {
 }
 
 func prepareThread(c call) error {
-	if !c.urgent {
-		lowerThread()
-	}
 	if c.confine == "" {
 		return nil
 	}
