@@ -106,7 +106,7 @@ type taskContainer struct {
 func (c *taskContainer) name() string { return strings.TrimPrefix(c.Name, "/") }
 
 func (b *batch) handOver(ctx context.Context, h *skep.FileHandOver) (outcome, error) {
-	heir, err := b.find(ctx, h.GetTaskId())
+	heir, err := b.findHeir(ctx, h.GetTaskId())
 	sources, isMoved := h.GetSourceTaskIds(), h.GetMoveId() != ""
 	if isMoved && isUnsupported(err) { // an archive needs no upper directory
 		heir.layer, sources, err = "", nil, nil
@@ -169,6 +169,32 @@ func (b *batch) lock(ctx context.Context, source *taskContainer) error {
 
 // find returns the container of a task, or nil if there is none. It also returns the container with an unsupportedError.
 func (b *batch) find(ctx context.Context, taskID string) (*taskContainer, error) {
+	inspected, err := b.inspect(ctx, taskID)
+	if err != nil || inspected == nil {
+		return nil, err
+	}
+	return b.withLayer(ctx, inspected)
+}
+
+// findHeir is find for a task that is about to start. It removes a container that a stopping engine has left dead. The
+// agent would not start that, but report that it has exited with status 0, so the task might not be replaced.
+func (b *batch) findHeir(ctx context.Context, taskID string) (*taskContainer, error) {
+	inspected, err := b.inspect(ctx, taskID)
+	if err != nil || inspected == nil {
+		return nil, err
+	}
+	if !inspected.State.Dead {
+		return b.withLayer(ctx, inspected)
+	}
+	_, err = b.docker.ContainerRemove(ctx, inspected.ID, client.ContainerRemoveOptions{})
+	if err != nil && !errdefs.IsNotFound(err) {
+		return nil, fmt.Errorf("remove the new container, which the engine has left dead: %w", err)
+	}
+	return nil, nil
+}
+
+// inspect returns the container of a task, or nil if there is none.
+func (b *batch) inspect(ctx context.Context, taskID string) (*container.InspectResponse, error) {
 	id, err := containerOf(ctx, b.docker, taskID)
 	if err != nil || id == "" {
 		return nil, err
@@ -180,7 +206,12 @@ func (b *batch) find(ctx context.Context, taskID string) (*taskContainer, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &taskContainer{InspectResponse: &inspected.Container}
+	return &inspected.Container, nil
+}
+
+// withLayer returns nil for a container that the engine has begun to remove.
+func (b *batch) withLayer(ctx context.Context, inspected *container.InspectResponse) (_ *taskContainer, err error) {
+	c := &taskContainer{InspectResponse: inspected}
 	if c.State.Dead || c.State.Status == container.StateRemoving {
 		return nil, nil
 	}

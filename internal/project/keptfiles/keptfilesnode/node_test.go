@@ -51,6 +51,10 @@ func newEngine(t *testing.T) *engine {
 }
 
 func (e *engine) serve(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodDelete {
+		delete(e.containers, path.Base(r.URL.Path))
+		return
+	}
 	if !strings.HasSuffix(r.URL.Path, "/containers/json") {
 		_ = json.NewEncoder(w).Encode(e.containers[path.Base(path.Dir(r.URL.Path))])
 		return
@@ -99,5 +103,14 @@ func TestHandOver(t *testing.T) {
 		if got := e.handOver("new", "idle", "old"); got != c.want || e.hasKey("new") != (c.want == received) {
 			t.Errorf("%s: got %v, want %v; it has the key: %v", name, got, c.want, e.hasKey("new"))
 		}
+	}
+}
+
+func TestDeadHeirIsRemoved(t *testing.T) {
+	t.Parallel()
+	e := newEngine(t)
+	e.containers["new"].State = &container.State{Status: container.StateDead, Dead: true}
+	if got := e.handOver("new", "old"); got != skep.FileHandOverResult_NOT_NEEDED || e.containers["new"] != nil || !e.hasKey("old") {
+		t.Errorf("got %v, and the container %v; the source has its key: %v", got, e.containers["new"], e.hasKey("old"))
 	}
 }
