@@ -3209,7 +3209,9 @@ type NodeCheck struct {
 	// The kernel killed the task for lack of memory.
 	OutOfMemory bool `protobuf:"varint,3,opt,name=out_of_memory,json=outOfMemory,proto3" json:"out_of_memory,omitempty"`
 	// How long the container ran, if it has exited.
-	RunTime       *durationpb.Duration `protobuf:"bytes,4,opt,name=run_time,json=runTime,proto3" json:"run_time,omitempty"`
+	RunTime *durationpb.Duration `protobuf:"bytes,4,opt,name=run_time,json=runTime,proto3" json:"run_time,omitempty"`
+	// The engine had begun to remove the container before its first start.
+	NeverStarted  bool `protobuf:"varint,5,opt,name=never_started,json=neverStarted,proto3" json:"never_started,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3270,6 +3272,13 @@ func (x *NodeCheck) GetRunTime() *durationpb.Duration {
 		return x.RunTime
 	}
 	return nil
+}
+
+func (x *NodeCheck) GetNeverStarted() bool {
+	if x != nil {
+		return x.NeverStarted
+	}
+	return false
 }
 
 type NodeFailure struct {
@@ -3544,12 +3553,13 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"NodeWrites\x12\x1c\n" +
 	"\tuntouched\x18\x01 \x01(\bR\tuntouched\"(\n" +
 	"\rNodeReadCheck\x12\x17\n" +
-	"\atask_id\x18\x01 \x01(\tR\x06taskId\"\x95\x01\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\"\xba\x01\n" +
 	"\tNodeCheck\x12\x16\n" +
 	"\x06killed\x18\x01 \x01(\bR\x06killed\x12\x16\n" +
 	"\x06output\x18\x02 \x01(\tR\x06output\x12\"\n" +
 	"\rout_of_memory\x18\x03 \x01(\bR\voutOfMemory\x124\n" +
-	"\brun_time\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\arunTime\";\n" +
+	"\brun_time\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\arunTime\x12#\n" +
+	"\rnever_started\x18\x05 \x01(\bR\fneverStarted\";\n" +
 	"\vNodeFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage2\xfd\x01\n" +

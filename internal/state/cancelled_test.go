@@ -23,6 +23,7 @@ func TestCancelled(t *testing.T) {
 	}{
 		"while preparing":     {api.TaskState_REJECTED, text, nil, true},
 		"while starting":      {api.TaskState_FAILED, "starting container failed: " + text, nil, true},
+		"a dead container":    {api.TaskState_FAILED, NeverStartedError, nil, true},
 		"after it ran":        {api.TaskState_FAILED, "task: non-zero exit (1): " + text, nil, false},
 		"another error":       {api.TaskState_REJECTED, "No such image: web", nil, false},
 		"a retry":             {api.TaskState_REJECTED, text, func(t *api.Task) { SetRetry(t, true) }, false},

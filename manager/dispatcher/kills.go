@@ -23,7 +23,8 @@ const (
 
 // addCausesOfKills completes the errors of the tasks that a paired engine has lost for lack of memory, or that their
 // health check has ended with status 0. The engine records those causes without reporting them. The first status must
-// have the cause, because a deploy fails with that one. It returns what the engine has recorded, by task ID.
+// have the cause, because a deploy fails with that one. A task that is reported as finished without having started becomes
+// a failed one. It returns what the engine has recorded, by task ID.
 func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, updates []*statusUpdate) map[string]*skep.NodeCheck {
 	var mu sync.Mutex
 	checks := map[string]*skep.NodeCheck{}
@@ -52,6 +53,8 @@ func (d *Dispatcher) addCausesOfKills(ctx context.Context, nodeID string, update
 					update.Status.Err = state.OutOfMemoryError(t)
 				case check.GetKilled() && completed:
 					update.Status.Err = state.UnhealthyError
+				case check.GetNeverStarted() && completed:
+					update.Status.State, update.Status.Err = api.TaskState_FAILED, state.NeverStartedError
 				}
 				mu.Lock()
 				defer mu.Unlock()

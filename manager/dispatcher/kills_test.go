@@ -13,14 +13,16 @@ import (
 	"skep/model"
 )
 
-// ask poses as a swarmd whose engine has killed the task "hog" for memory and "ill" for its check. It hangs if asked about "silent".
+// ask poses as a swarmd whose engine has killed the task "hog" for memory and "ill" for its check, and has never
+// started "dead". It hangs if asked about "silent".
 func ask(ctx context.Context, _ pair.Machine, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
 	id := request.GetReadCheck().GetTaskId()
 	if id == "silent" {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return &skep.NodeMessage{Message: &skep.NodeMessage_Check{Check: &skep.NodeCheck{OutOfMemory: id == "hog", Killed: id == "ill"}}}, nil
+	check := &skep.NodeCheck{OutOfMemory: id == "hog", Killed: id == "ill", NeverStarted: id == "dead"}
+	return &skep.NodeMessage{Message: &skep.NodeMessage_Check{Check: check}}, nil
 }
 
 func TestKillIsStoredWithItsCause(t *testing.T) {
@@ -52,6 +54,24 @@ func TestKillIsStoredWithItsCause(t *testing.T) {
 				if got := model.TaskCause(c.task(id)); got != cause {
 					c.Errorf("%s report of %s: got %q, want %q", report, id, got, cause)
 				}
+			}
+		}
+	})
+}
+
+func TestTaskThatNeverStartedIsNotComplete(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		c.create(pair.WithRecord(&api.Node{Id: "engine"}, pair.Record{Swarmd: "swarmd"}))
+		c.create(pair.WithRecord(&api.Node{Id: "swarmd"}, pair.Record{Engine: "engine"}))
+		c.create(task("dead", "engine"))
+		n := c.client("engine")
+		defer n.stop()
+		session := n.register()
+		for _, report := range []string{"first", "repeated"} {
+			codeOf(c.T, n.report(session, update("dead", api.TaskState_COMPLETE)), codes.OK)
+			stored := c.task("dead")
+			if stored.GetStatus().GetState() != api.TaskState_FAILED || !state.Cancelled(stored) {
+				c.Errorf("%s report: the status is %v", report, stored.GetStatus())
 			}
 		}
 	})

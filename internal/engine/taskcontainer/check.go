@@ -16,7 +16,8 @@ import (
 	"skep/internal/state"
 )
 
-// ReadCheck returns the last result of the health check of a task, whether it ran out of memory, and how long it ran.
+// ReadCheck returns the last result of the health check of a task, whether it ran out of memory, and whether and
+// how long it ran.
 func (f *Finder) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck, error) {
 	c, err := Find(ctx, f.Engine, taskID, client.ContainerListOptions{All: true, Filters: client.Filters{}})
 	if err != nil {
@@ -29,7 +30,17 @@ func (f *Finder) ReadCheck(ctx context.Context, taskID string) (*skep.NodeCheck,
 	check := lastCheck(r.Container)
 	check.OutOfMemory = f.Kills.Ended(r.Container)
 	check.RunTime = runTime(r.Container.State)
+	check.NeverStarted = diedBeforeStart(r.Container.State)
 	return check, nil
+}
+
+// diedBeforeStart reports whether the engine has begun to remove a container that has never run.
+func diedBeforeStart(s *container.State) bool {
+	if s == nil || !s.Dead {
+		return false
+	}
+	started, err := time.Parse(time.RFC3339Nano, s.StartedAt)
+	return err == nil && started.IsZero()
 }
 
 // runTime returns how long a container ran, or nil if it has not exited.

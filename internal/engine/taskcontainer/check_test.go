@@ -41,3 +41,20 @@ func TestLastCheck(t *testing.T) {
 		t.Errorf("without a health check: got %v", got)
 	}
 }
+
+func TestDiedBeforeStart(t *testing.T) {
+	t.Parallel()
+	const never, earlier = "0001-01-01T00:00:00Z", "2027-01-10T03:41:55.123456789Z"
+	for name, c := range map[string]struct {
+		state container.State
+		want  bool
+	}{
+		"dead while it waited": {container.State{Dead: true, StartedAt: never}, true},
+		"dead after its run":   {container.State{Dead: true, StartedAt: earlier}, false},
+		"waiting":              {container.State{StartedAt: never}, false},
+	} {
+		if got := diedBeforeStart(&c.state); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
