@@ -249,6 +249,29 @@ func TestScheduledJob(t *testing.T) {
 	}
 }
 
+func TestRunningJobIsNotCurrentWithoutALeader(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	job := newService("dump", 0)
+	job.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 1}}
+	job.Spec.Annotations.Labels[state.ScheduleLabel] = "@daily"
+	job.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: 2}}
+	now := timestamppb.Now()
+	record, err := state.JobScheduleResource(&skep.JobSchedule{
+		ServiceId: "dump", Name: "dump", Expression: "@daily",
+		Runs: []*skep.JobRun{
+			{Result: skep.JobRun_RUNNING, Number: 2, StartedAt: now},
+			{Result: skep.JobRun_SUCCEEDED, Number: 1, StartedAt: now, EndedAt: now},
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.create(job, record)
+	f.leaderless.Store(true)
+	f.inOrder(f.page("/services/dump"), "Run 2", `idle">last known: running`, "Run 1", `good">succeeded`)
+}
+
 func TestNodePageShowsDiskAndClaims(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
