@@ -10,6 +10,7 @@ import (
 	engineplugin "github.com/moby/moby/api/types/plugin"
 	"github.com/moby/moby/client"
 
+	"skep/internal/engine/engineclient"
 	"skep/model"
 )
 
@@ -73,7 +74,7 @@ func declares(p engineplugin.Plugin, capabilities ...string) bool {
 }
 
 func (f Finder) listManaged(ctx context.Context) ([]engineplugin.Plugin, error) {
-	engine, err := client.New(client.WithHost(f.Engine))
+	engine, err := engineclient.Open(f.Engine)
 	if err != nil {
 		return nil, fmt.Errorf("configure the Docker client: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"strings"
 
 	"github.com/moby/moby/client"
 )
@@ -12,6 +13,8 @@ import (
 // stoppedSuffix names a hard link to the engine's socket, which packaging/docker.service.d/skep.conf keeps while systemd
 // has stopped Docker. A dockerd that is started by hand creates another socket, to which the link does not apply.
 const stoppedSuffix = ".skep-stopped"
+
+const unixScheme = "unix://"
 
 var errStopped = errors.New("docker.service is stopped: run 'systemctl start docker'")
 
@@ -26,7 +29,17 @@ func Dial(ctx context.Context, socket string) (net.Conn, error) {
 }
 
 // AtSocket returns a Client that connects with [Dial].
-func AtSocket(socket string) (*Client, error) {
+func AtSocket(socket string) (*Client, error) { return newClient(optionsFor(unixScheme + socket)...) }
+
+// Open returns a Docker client for a few requests to the engine at an address. It connects to a Unix socket with [Dial].
+// The caller closes it.
+func Open(address string) (*client.Client, error) { return client.New(optionsFor(address)...) }
+
+func optionsFor(address string) []client.Opt {
+	socket, isSocket := strings.CutPrefix(address, unixScheme)
+	if !isSocket {
+		return []client.Opt{client.WithHost(address)}
+	}
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return Dial(ctx, socket) }
-	return newClient(client.WithHost("unix://"+socket), client.WithDialContext(dial))
+	return []client.Opt{client.WithHost(address), client.WithDialContext(dial)}
 }

@@ -52,6 +52,13 @@ func TestStoppedEngineIsNotContacted(t *testing.T) {
 	if _, err := c.Current(t.Context()).Info(t.Context(), client.InfoOptions{}); !errors.Is(err, errStopped) {
 		t.Errorf("after a stop: got %v", err)
 	}
+	opened, err := Open(unixScheme + socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := opened.Info(t.Context(), client.InfoOptions{}); !errors.Is(err, errStopped) {
+		t.Errorf("a client for a few requests, after a stop: got %v", err)
+	}
 
 	ofSystemd.Close()
 	defer listen().Close()

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/client"
 
+	"skep/internal/engine/engineclient"
 	"skep/model"
 )
 
@@ -44,7 +45,7 @@ func (c *Client) checkOnEngine(ctx context.Context, host string, login Login) er
 }
 
 func (c *Client) withEngine(f func(*client.Client) error) error {
-	engine, err := client.New(client.WithHost(c.Engine))
+	engine, err := engineclient.Open(c.Engine)
 	if err != nil {
 		return err
 	}

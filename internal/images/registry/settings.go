@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/client"
+
+	"skep/internal/engine/engineclient"
 )
 
 const engineTimeout = 2 * time.Second
@@ -28,7 +30,7 @@ func EngineSettings(address string) func(context.Context) Settings {
 		if address == "" {
 			return Settings{}
 		}
-		engine, err := client.New(client.WithHost(address))
+		engine, err := engineclient.Open(address)
 		if err != nil {
 			return Settings{}
 		}
