@@ -153,7 +153,7 @@ func enterTokens(c *output.Console, tokens, ignored []*proxyToken) error {
 }
 
 // readTokenLines reads at most one line for each token. The form of a line tells which token it is, so any may be left out.
-// It skips the lines that look like an ignored token.
+// It skips one line for each ignored token, if that has the token's form.
 func readTokenLines(c *output.Console, tokens, ignored []*proxyToken) error {
 	if len(tokens) == 0 {
 		return nil
@@ -165,7 +165,12 @@ func readTokenLines(c *output.Console, tokens, ignored []*proxyToken) error {
 		fits := func(t *proxyToken) bool {
 			return (t.file == https.TunnelTokenFile) == strings.HasPrefix(token, tunnelTokenStart)
 		}
-		if token == "" || slices.ContainsFunc(ignored, fits) {
+		if token == "" {
+			continue
+		}
+		hasFormOfToken := tunnelIDOf(token) != "" || dnsTokenForm.MatchString(token)
+		if i := slices.IndexFunc(ignored, fits); i >= 0 && hasFormOfToken {
+			ignored = slices.Concat(ignored[:i], ignored[i+1:])
 			continue
 		}
 		t := tokens[max(0, slices.IndexFunc(tokens, fits))] // checkToken explains a line that fits none

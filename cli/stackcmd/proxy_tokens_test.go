@@ -124,3 +124,16 @@ func TestPipeWithBothTokensAddsTheMissingOne(t *testing.T) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }
+
+func TestBadLineIsNotSkippedAsAnIgnoredToken(t *testing.T) {
+	t.Parallel()
+	const dns = "old-0123456789_abcdefgh"
+	for input, want := range map[string]string{"mistyped\n": "mistyped", dns + "\n" + dns + "2\n": dns + "2"} {
+		tunnel := &proxyToken{file: https.TunnelTokenFile}
+		a := command.NewApp(output.Streams{In: strings.NewReader(input), Out: io.Discard, Err: io.Discard}, &command.Connection{})
+		err := readTokenLines(a.Console, []*proxyToken{tunnel}, []*proxyToken{{file: https.DNSTokenFile}})
+		if err != nil || tunnel.entered != want {
+			t.Errorf("%q: got %q, %v, want %q", input, tunnel.entered, err, want)
+		}
+	}
+}
