@@ -11,7 +11,7 @@ import (
 // each other. A package belongs to its nearest listed ancestor. docs/ARCHITECTURE.md shows the same order.
 var floors = [][]string{
 	{"api", "examples"},
-	{"internal/sys"},
+	{"internal/sys", "internal/engine/engineclient"},
 	{"internal/state"},
 	{"model"},
 	{"ca", "plugin", "store"},
