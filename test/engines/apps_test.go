@@ -19,6 +19,8 @@ import (
 const (
 	appVisitInterval = 200 * time.Millisecond
 	appVisitTimeout  = 20 * time.Second // allows for a busy machine
+	// longestGateWait is how long a deploy may keep visitors from a version that has not answered well.
+	longestGateWait = 40 * time.Second
 	// visitsAfterStep is how many requests a step waits for after its command. The next step judges the later ones.
 	visitsAfterStep = 10
 )
@@ -56,6 +58,9 @@ func appParams(t *testing.T, paths []string) testscript.Params {
 
 // appSite is the state of a script's site.
 type appSite struct {
+	// slowestAnswer limits the requests of a step that holds no visitors. If it is zero, only the visitor's timeout does.
+	slowestAnswer time.Duration
+
 	t       testing.TB
 	visitor *visitor
 	author  *author
@@ -120,8 +125,9 @@ func visitApp(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: visit URL PATTERN VERSION")
 	}
 	site := ts.Value(appSiteKey{}).(*appSite)
-	site.visitor = startVisitor(ts, cmp.Or(ts.Getenv("EDGE"), ts.Getenv("ADDRESS1")), args[0], args[1], appPace, appVisitTimeout)
-	site.version = args[2]
+	address := cmp.Or(ts.Getenv("EDGE"), ts.Getenv("ADDRESS1"))
+	site.visitor = startVisitor(ts, address, args[0], args[1], appPace, appVisitTimeout+longestGateWait)
+	site.version, site.slowestAnswer = args[2], appVisitTimeout
 }
 
 // stepApp implements "[!] step seamless|held|patient|disruptive VERSION PROGRAM ARG…". A step that goes wrong fails the test but does
@@ -135,6 +141,9 @@ func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
 	err := ts.Exec(args[2], args[3:]...)
 	step.returned = time.Now()
 	record := site.visitor.takeUntil(ts, func(r visits) bool { return len(r.since(step.returned)) >= visitsAfterStep })
+	if args[0] != "held" && site.slowestAnswer > 0 {
+		record = record.failingBeyond(site.slowestAnswer)
+	}
 	site.version = record[len(record)-1].saw()
 	ts.Logf("[visitor; the command took %.1f s, with at most %.1f s between good answers]\n%s",
 		step.returned.Sub(step.began).Seconds(), record.gap().Seconds(), record.timeline(step.began))

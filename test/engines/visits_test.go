@@ -35,6 +35,17 @@ func (r visits) showing(version string) visits {
 	return r.where(func(v visit) bool { return v.saw() == version })
 }
 
+// failingBeyond returns the record of a visitor who would have given up after limit.
+func (r visits) failingBeyond(limit time.Duration) visits {
+	r = slices.Clone(r)
+	for i, v := range r {
+		if v.failure == "" && v.ended.Sub(v.began) > limit {
+			r[i].version, r[i].failure = "", fmt.Sprintf("no answer within %v", limit)
+		}
+	}
+	return r
+}
+
 // answerTimes returns when the good answers arrived, in order.
 func (r visits) answerTimes() []time.Time {
 	var times []time.Time
@@ -143,5 +154,16 @@ func TestWhatAStepForbids(t *testing.T) {
 		if got := step.forbids(visit{began: time.Unix(c.began, 0), ended: time.Unix(c.began+2, 0), version: c.version}); got != c.forbidden {
 			t.Errorf("%s: forbidden = %v, want %v", name, got, c.forbidden)
 		}
+	}
+}
+
+func TestSlowAnswerCountsAsFailure(t *testing.T) {
+	t.Parallel()
+	record := visits{
+		{began: time.Unix(0, 0), ended: time.Unix(21, 0), version: "old"},
+		{began: time.Unix(2, 0), ended: time.Unix(22, 0), version: "old"},
+	}.failingBeyond(20 * time.Second)
+	if record[0].saw() != siteDown || record[1].saw() != "old" {
+		t.Errorf("got\n%s", record.timeline(time.Unix(0, 0)))
 	}
 }
