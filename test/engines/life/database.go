@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// image holds rowdb. Its registry does not exist, so pulls fail fast and the local copy is used.
+// image holds rowdb.
 const image = "localhost:1/rowdb:1"
 
 // database is a stack with one replica of rowdb and one held volume.
