@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -77,8 +78,7 @@ func startUserspace(ctx context.Context, name string) error {
 	if err != nil {
 		return errors.New("the kernel has no wireguard module: install it, or run 'apt-get install wireguard-go'")
 	}
-	// This ends an earlier process whose device is gone.
-	if err := removeFile(socketOf(name)); err != nil {
+	if err := endUserspace(ctx, socketOf(name)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
@@ -102,6 +102,21 @@ func startUserspace(ctx context.Context, name string) error {
 		case <-time.After(pollInterval):
 		}
 	}
+}
+
+// endUserspace ends an earlier wireguard-go whose device is gone, by deleting its socket. It waits for the exit, because that
+// process deletes the path once more, which would end its successor.
+func endUserspace(ctx context.Context, socket string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil { // no process listens
+		return removeFile(socket)
+	}
+	defer func() { _ = conn.Close() }()
+	if err := errors.Join(removeFile(socket), conn.SetReadDeadline(time.Now().Add(startTimeout))); err != nil {
+		return err
+	}
+	_, _ = io.Copy(io.Discard, conn) // a process that hangs must not prevent the start
+	return nil
 }
 
 func setMTU(link netlink.Link, plan *skep.WireGuardPlan) error {
