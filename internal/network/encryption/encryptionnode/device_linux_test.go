@@ -1,11 +1,12 @@
 package encryptionnode
 
 import (
+	"errors"
+	"io/fs"
 	"net"
 	"os"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 func TestEarlierProcessHasEndedBeforeTheNextStarts(t *testing.T) {
@@ -15,16 +16,23 @@ func TestEarlierProcessHasEndedBeforeTheNextStarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var hasNoticed atomic.Bool
+	t.Cleanup(func() { _ = earlier.Close() })
+	var hasEnded atomic.Bool
 	go func() {
-		for _, err := os.Stat(socket); err == nil; _, err = os.Stat(socket) {
-			time.Sleep(pollInterval)
+		conn, err := earlier.Accept()
+		if err != nil {
+			return
 		}
-		hasNoticed.Store(true)
-		_ = earlier.Close()
+		// The write exceeds the socket's buffer, so it returns only once the other side reads while it waits.
+		_, err = conn.Write(make([]byte, 8<<20))
+		hasEnded.Store(err == nil)
+		_ = conn.Close()
 	}()
-	if err := endUserspace(t.Context(), socket); err != nil || !hasNoticed.Load() {
-		t.Errorf("got %v; the earlier process has noticed: %t", err, hasNoticed.Load())
+	if err := endUserspace(t.Context(), socket); err != nil || !hasEnded.Load() {
+		t.Errorf("got %v; the earlier process has ended: %t", err, hasEnded.Load())
+	}
+	if _, err := os.Stat(socket); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the socket remains: %v", err)
 	}
 	if err := endUserspace(t.Context(), socket); err != nil {
 		t.Errorf("without an earlier process: %v", err)
