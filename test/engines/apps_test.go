@@ -58,7 +58,7 @@ func appParams(t *testing.T, paths []string) testscript.Params {
 
 // appSite is the state of a script's site.
 type appSite struct {
-	// slowestAnswer limits the requests of a step that holds no visitors. If it is zero, only the visitor's timeout does.
+	// slowestAnswer limits the requests that do not wait for an undo. If it is zero, only the visitor's timeout does.
 	slowestAnswer time.Duration
 
 	t       testing.TB
@@ -141,7 +141,8 @@ func stepApp(ts *testscript.TestScript, mustFail bool, args []string) {
 	err := ts.Exec(args[2], args[3:]...)
 	step.returned = time.Now()
 	record := site.visitor.takeUntil(ts, func(r visits) bool { return len(r.since(step.returned)) >= visitsAfterStep })
-	if args[0] != "held" && site.slowestAnswer > 0 {
+	waitsForUndo := args[0] == "held" && mustFail
+	if !waitsForUndo && site.slowestAnswer > 0 {
 		record = record.failingBeyond(site.slowestAnswer)
 	}
 	site.version = record[len(record)-1].saw()
